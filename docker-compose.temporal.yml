@@ -134,7 +134,7 @@ services:
   # Serves Temporal's CLI and web UI to administrators. Every API does, but links need ports that scaling cannot change.
   temporal-proxy:
     <<: *iarnet
-    command: ["api"]
+    command: ["node", "api"]
     environment: *shared
     ports: ["127.0.0.1:7233:7233", "127.0.0.1:8233:8233"]
     volumes: ["keys:/keys", "credentials:/credentials:ro"]
@@ -147,7 +147,7 @@ services:
   # node name to read container logs from this host's engine.
   api:
     <<: *iarnet
-    command: ["api"]
+    command: ["node", "api"]
     environment:
       <<: *shared
       IARNET_LISTEN_ADDR: 0.0.0.0:8083
@@ -170,7 +170,7 @@ services:
   # name, so the name is fixed.
   worker:
     <<: *iarnet
-    command: ["worker"]
+    command: ["node", "worker"]
     network_mode: host
     environment:
       <<: *shared
@@ -194,7 +194,7 @@ services:
   # to the worker above.
   runner:
     <<: *iarnet
-    command: ["worker"]
+    command: ["node", "worker"]
     environment:
       <<: *shared
       IARNET_DOCKER__HOST: none

@@ -33,7 +33,7 @@ class AnalysisActivities:
                 raise NotFound(
                     f"{request.app} has no imported commit {request.commit or ''}".rstrip() + ".",
                     where=request.app,
-                    hint=f"iarnet import {request.app}",
+                    hint=f"iarnet apps import {request.app}",
                 )
             variables = get_requested_variables((await self._store.apps.get(request.app)).settings, request)
             analysis = await find_analysis(self._store, source, variables)

@@ -91,7 +91,7 @@ class ChangeStarter:
                     raise ChangeInProgress(
                         f"Another change to {app!r} is in progress.",
                         where=f"{error.workflow_id}/{error.run_id or ''}",
-                        hint=f"Wait for it, or cancel it with `iarnet cancel {app}`.",
+                        hint=f"Wait for it, or cancel it with `iarnet deployments cancel {app}`.",
                     ) from None
 
     async def submit(
@@ -131,7 +131,9 @@ class ChangeStarter:
         except (Conflict, ProviderError):
             return False
         if app.status == "deleting":
-            message = f"deletion was interrupted; stopping the application (run `iarnet delete {app.name}` to finish)"
+            message = (
+                f"deletion was interrupted; stopping the application (run `iarnet apps rm {app.name}` to finish)"
+            )
             await self.store.events.add(
                 AppEvent(time=self.clock(), app=app.name, kind="deletion.lost", message=message)
             )

@@ -96,7 +96,7 @@ class DeploymentRecordActivities:
         if failed is None or request is None:
             raise ResetRefused("The node has no deployment of this run.", where=run_id, hint="Run `iarnet deploy`.")
         app = failed.app
-        hint = f"See `iarnet status {app} --deployments`, then run `iarnet retry {app}` or `iarnet deploy {app}`."
+        hint = f"See `iarnet deployments ls {app}`, then run `iarnet retry {app}` or `iarnet deploy {app}`."
         if failed.status == "succeeded":
             raise ResetRefused(f"Deployment {failed.id} succeeded, so it needs no retry.", where=app, hint=hint)
         pending = (await self._store.apps.get(app)).settings.pending if await self._app_exists(app) else ()

@@ -106,7 +106,7 @@ class RecoveryActivities:
                 f"{target.component} stopped during the deployment and could not be restarted. {result.detail}",
                 component=target.component,
                 where=target.instance,
-                hint=f"Check `iarnet events {target.app}`, fix the cause, then run `iarnet retry {target.app}`.",
+                hint=f"Check `iarnet apps events {target.app}`, fix the cause, then run `iarnet retry {target.app}`.",
             )
 
     async def _heal(self, target: RestartInput) -> RestartResult:

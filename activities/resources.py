@@ -42,7 +42,7 @@ class ResourceActivities:
         name = request.resource
         plan = await plan_deployment(self._store, self._catalog, name, request.settings)
         if plan.upgrade:
-            hint = f"Run `iarnet resources update {name}`, which makes one."
+            hint = f"Run `iarnet resources set {name}`, which makes one."
             raise Conflict(f"A new major version of {name} needs a backup.", where=name, hint=hint)
         return plan
 
@@ -52,7 +52,7 @@ class ResourceActivities:
         name = request.resource
         plan = await plan_deployment(self._store, self._catalog, name, request.settings)
         if not plan.upgrade:
-            hint = f"Run `iarnet resources update {name}` again."
+            hint = f"Run `iarnet resources set {name}` again."
             raise Conflict("The major version does not change.", where=name, hint=hint)
         return plan
 
@@ -63,7 +63,7 @@ class ResourceActivities:
         await require_no_clients(self._store, name)
         await self.require_intact_volumes(name)
         if not (instances := await self._store.instances.list(app=name)):
-            raise Conflict(f"{name} is not running.", where=name, hint=f"Run `iarnet start {name}` first.")
+            raise Conflict(f"{name} is not running.", where=name, hint=f"Run `iarnet apps start {name}` first.")
         return [
             RestartInput(app=name, component=i.component, instance=i.name, provider_id=i.provider_id, reason="paused")
             for i in instances

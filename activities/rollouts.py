@@ -70,7 +70,7 @@ async def settle_rollout(store: Store, gateway: Gateway, finish: FinishChangeInp
             await store.apps.set_status(before.app, "degraded", deployment.epoch)
             outcome["reason"] = (
                 f"{before.reason}; r{before.serving_revision} is incomplete: {before.problem} "
-                f"Fix that, and run `iarnet restart {before.app}`."
+                f"Fix that, and run `iarnet apps restart {before.app}`."
             )
         rollout = await store.rollouts.update(before.id, lambda r: close_rollout(r.model_copy(update=outcome), now))
     elif before.id == deployment.id and is_deployed:

@@ -105,7 +105,7 @@ class SourceActivities:
             raise RefNotFound(
                 f"Commit {commit[:12]} was saved on this node and is not in the Git repository.",
                 where=git.ref,
-                hint=f"Deploy edits with `iarnet code deploy {app}`.",
+                hint=f"Deploy edits with `iarnet apps code deploy {app}`.",
             )
         return commit
 

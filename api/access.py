@@ -35,7 +35,7 @@ def authorize(principal: Principal, action: Action, resource: Resource) -> None:
         return
     where = f"{resource.kind} {resource.name[:200]!r}" if resource.name else resource.kind
     place = f" in the project {resource.project}" if resource.project and resource.kind != "project" else ""
-    hint = "Ask an administrator for a role that has this permission; `iarnet roles ls` lists the roles."
+    hint = "Ask an administrator for a role that has this permission; `iarnet admin roles ls` lists the roles."
     raise Forbidden(f"{principal.name} lacks the permission {action} on {where}{place}.", where=where, hint=hint)
 
 
@@ -43,7 +43,10 @@ def create_not_found_error(resource: Resource) -> NotFound:
     """Return the error for a resource that is missing or in a foreign project. It depends on the name alone."""
     if resource.kind == "project":
         return project_not_found_error(resource.name)
-    name, hint = resource.name[:200], "Check the name. `iarnet whoami` shows the projects that you have access to."
+    name, hint = (
+        resource.name[:200],
+        "Check the name. `iarnet context show` shows the projects that you have access to.",
+    )
     return NotFound(f"{resource.kind.capitalize()} {name!r} not found.", where=name, hint=hint)
 
 

@@ -63,7 +63,7 @@ class ApiContext:
         code: Reads and edits source code.
         images: Knows the architectures of images, which a simulated migration needs.
         network: None in a process that serves only the API.
-        membership: None in a process that runs no network (`iarnet api`).
+        membership: None in a process that runs no network (`iarnet node api`).
         leases: None in a process that runs no network.
         adoption: None in a process that runs no network.
         groups: None in a process that runs no network.
@@ -81,7 +81,7 @@ class ApiContext:
         host: Measures the machine that this process runs on.
         log: The newest entries of this process's log.
         rate_limiter: By default, nothing is limited.
-        forwarded_connections: The open connections of `iarnet port-forward`, by provider ID.
+        forwarded_connections: The open connections of `iarnet apps port-forward`, by provider ID.
         volume_sizes: Bytes by application, volume key and provider; None if the provider did not report them.
     """
 

@@ -111,7 +111,9 @@ async def get_project(connection: HTTPConnection, principal: PrincipalDep, selec
     has_one_project = len(principal.projects) == 1 and not principal.can_see_all_projects
     project = selected or (next(iter(principal.projects)) if has_one_project else DEFAULT_PROJECT)
     if not (selected or principal.can_see(project)):
-        hint = "Pass `--project NAME`, or the query parameter `project`. List projects with `iarnet projects ls`."
+        hint = (
+            "Pass `--project NAME`, or the query parameter `project`. List projects with `iarnet admin projects ls`."
+        )
         raise InvalidInput(
             f"{principal.name} has several projects, and none is selected.", where="project", hint=hint
         )

@@ -53,7 +53,7 @@ class SecretScope:
     async def require(self, name: str) -> str:
         """Return the stored name of an existing secret. Raises `NotFound`, or as `resolve`."""
         if (stored := await self.resolve(name)) not in await self.context.secrets.names(stored):
-            hint = f"Create it with `iarnet secrets set {name}`."
+            hint = f"Create it with `iarnet env secrets set {name}`."
             raise NotFound(f"Secret {name!r} not found.", where=name, hint=hint)
         return stored
 

@@ -88,7 +88,7 @@ class RunningNode:
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
-    """Run `iarnet up`, `iarnet api` or `iarnet worker` until SIGTERM or SIGINT."""
+    """Run `iarnet up`, `iarnet node api` or `iarnet node worker` until SIGTERM or SIGINT."""
     environment = replace(node_mode.inspect_environment(loaded.settings, environ), config_files=loaded.config_files)
     settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environment), role)
     fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
@@ -158,7 +158,7 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
         else:
             print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
         if node.url and settings.temporal.has_ui:
-            print("               Temporal:     `iarnet temporal ui` opens its web UI", flush=True)
+            print("               Temporal:     `iarnet node temporal ui` opens its web UI", flush=True)
         if node.url and (exposure := describe_exposure(settings)):
             print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr, flush=True)
         await stop_requested.wait()

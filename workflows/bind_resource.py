@@ -77,6 +77,6 @@ class BindResource:
             await self._change.remove("reverting")
         except FailureError as error:
             problem = to_deployment_failure(error).message
-            self._notes.append(f"Reverting failed too: {problem} Run `iarnet resources unbind {resource} {app}`.")
+            self._notes.append(f"Reverting failed too: {problem} Run `iarnet resources unbind -a {app} {resource}`.")
         else:
             self._notes.append(f"{resource} is not bound to {app}.")

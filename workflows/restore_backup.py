@@ -176,7 +176,9 @@ class RestoreBackup:
         if not self._safety_backup_id:
             return self._describe_failed_start(failure)
         app = self._request.app
-        hint = f"{failure.hint} To keep the restored data even then, run `iarnet stop {app}` and restore it again."
+        hint = (
+            f"{failure.hint} To keep the restored data even then, run `iarnet apps stop {app}` and restore it again."
+        )
         return await self._roll_back(plan, failure.model_copy(update={"hint": hint}))
 
     async def _roll_back(self, plan: ReplacementPlan, failure: DeploymentFailure) -> DeploymentFailure:

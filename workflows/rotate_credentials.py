@@ -76,7 +76,7 @@ def _summarize(resource: str, failures: dict[str, DeploymentFailure]) -> Deploym
     """Return the first failure, with the commands that finish the rotation."""
     app, first = next(iter(failures.items()))
     commands = [f"`iarnet resources rotate {resource}`"] if resource in failures else []
-    commands += [f"`iarnet restart {name}`" for name in failures if name != resource]
+    commands += [f"`iarnet apps restart {name}`" for name in failures if name != resource]
     message = first.message if app == resource else f"The password has changed, but {app} failed: {first.message}"
     hint = f"{first.hint} To finish the rotation, run {', '.join(commands)}.".strip()
     return first.model_copy(update={"message": message, "hint": hint, "component": ""})

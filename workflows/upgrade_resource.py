@@ -159,7 +159,7 @@ class _UpgradeSaga(ChangeSaga):
             return status, _append(failure, "The earlier version runs on its data.")
         backup_id = self._restore_request.backup_id
         # The failure's own step comes first: no update is possible while a restore has left incomplete files.
-        hint = f"{failure.hint} Then `iarnet resources update {deployment.app}` restores backup {backup_id}.".strip()
+        hint = f"{failure.hint} Then `iarnet resources set {deployment.app}` restores backup {backup_id}.".strip()
         failure = _append(failure, "The upgrade is incomplete, so no client can start.")
         return status, failure.model_copy(update={"hint": hint})
 

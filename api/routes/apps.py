@@ -175,7 +175,7 @@ async def discard_app(
         raise Conflict(
             f"{app} has been deployed, so it cannot be discarded.",
             where=app,
-            hint=f"Run `iarnet delete {app}`, which needs the role operator.",
+            hint=f"Run `iarnet apps rm {app}`, which needs the role operator.",
         )
     if await store.firewall.list_rules(app) or await store.firewall.list_rules(source_app=app):
         await authorize_resource(request, "firewall.write", resource)

@@ -200,7 +200,7 @@ async def change_password(
 ) -> None:
     """Change the password and end the caller's other sessions. API tokens stay valid."""
     if not (isinstance(principal, UserPrincipal) and principal.credential.kind == "password"):
-        hint = "An administrator sets the password of a local user with `iarnet users passwd NAME`."
+        hint = "An administrator sets the password of a local user with `iarnet admin users passwd NAME`."
         raise Conflict(f"{principal.name} has no password on this node.", where=principal.name, hint=hint)
     async with audit_sign_in(request, "auth.change_password", account=principal.name) as attempt:
         attempt.user = principal.name

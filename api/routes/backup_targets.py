@@ -204,7 +204,7 @@ async def _build_target(body: NewBackupTarget, principal: Principal, scope: Secr
     if location.startswith("http:"):
         authorize(principal, "node.store_backups", node)
     if not (body.access_key_secret and body.secret_key_secret):
-        hint = "Store both with `iarnet secrets set`, and name them with --access-key and --secret-key."
+        hint = "Store both with `iarnet env secrets set`, and name them with --access-key and --secret-key."
         raise InvalidInput("A bucket needs an access key and a secret key.", where="access_key_secret", hint=hint)
     return BackupTarget(
         name=body.name,

@@ -217,7 +217,7 @@ async def roll_back_app(
     state = await context.store.apps.get(app)
     number = body.revision or await _default_rollback_revision(context.store, state)
     if await context.store.revisions.get(app, number) is None:
-        hint = f"List revisions with `iarnet status {app} --revisions`."
+        hint = f"List revisions with `iarnet deployments revisions {app}`."
         raise NotFound(f"Application {app!r} has no revision r{number}.", where=f"{app} r{number}", hint=hint)
     request = ChangeRequest(
         app=app, cause="rollback", fetch=False, revision=number, **body.model_dump(exclude={"revision"})
@@ -306,7 +306,7 @@ async def _check_cancellable(store: Store, name: str) -> None:
     latest = [(each.status, each.cause, each.actor) for each in await store.deployments.list(name, limit=1)]
     if latest == [("running", "stop", SYSTEM_ACTOR)] and (await store.quotas.get_status(project)).exceeded:
         message = f"{name} is being stopped because project {project} is over its quota."
-        raise Conflict(message, where=name, hint=f"See `iarnet quotas show {project}`.")
+        raise Conflict(message, where=name, hint=f"See `iarnet admin quotas show {project}`.")
 
 
 async def _build_deploy_request(
@@ -350,7 +350,8 @@ def _check_retryable(app: str, previous: ChangeRequest | None) -> None:
     if previous is None:
         raise _never_deployed_error(app)
     if previous.cause in ("stop", "delete"):
-        hint = f"Run `iarnet {previous.cause} {app}` again, or `iarnet start {app}`."
+        verb = "stop" if previous.cause == "stop" else "rm"
+        hint = f"Run `iarnet apps {verb} {app}` again, or `iarnet apps start {app}`."
         raise Conflict(
             f"The last change to {app!r} was a {previous.cause}, which can't be retried.", where=app, hint=hint
         )
@@ -438,7 +439,7 @@ async def _default_rollback_revision(store: Store, app: App) -> int:
         raise Conflict(
             f"Application {app.name!r} has no earlier successful revision.",
             where=app.name,
-            hint=f"Specify a revision. List them with `iarnet status {app.name} --revisions`.",
+            hint=f"Specify a revision. List them with `iarnet deployments revisions {app.name}`.",
         )
     return earlier
 

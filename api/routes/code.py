@@ -197,7 +197,7 @@ async def download_patch(app: AppName, context: ContextDep, at: VersionQuery = "
     """Return the edits as a mailbox that `git am` applies to their upstream commit."""
     source = await _find_source(context, app, at)
     if source.edit is None:
-        hint = f"List the edits with `iarnet code log {app}`."
+        hint = f"List the edits with `iarnet apps code log {app}`."
         raise NotFound(f"Commit {source.commit[:12]} was not saved on this node.", where="at", hint=hint)
     headers = {
         "Content-Disposition": f'attachment; filename="{app}-{source.commit[:12]}.patch"',
@@ -212,10 +212,10 @@ async def _find_source(context: ApiContext, app: str, version: str) -> SourceSna
     if version == "edits":
         if head := await revisions.get_edit_head(app):
             return head
-        hint = f"Save a file with `iarnet code save {app} PATH --message TEXT`."
+        hint = f"Save a file with `iarnet apps code save -a {app} PATH --message TEXT`."
         raise NotFound(f"Application {app!r} has no edits.", where=app, hint=hint)
     commit = {"deployed": state.commit or "", "latest": ""}.get(version, version)
-    hint = f"List revisions with `iarnet status {app} --revisions`."
+    hint = f"List revisions with `iarnet deployments revisions {app}`."
     if number := re.fullmatch(r"r?([0-9]{1,9})", version):
         if (revision := await revisions.get(app, int(number[1]))) is None:
             raise NotFound(f"Application {app!r} has no revision r{number[1]}.", where=version, hint=hint)

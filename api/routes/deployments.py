@@ -204,6 +204,6 @@ async def list_revision_changes(
 
 async def _load_revision(store: Store, app: str, number: int) -> Revision:
     if (revision := await store.revisions.get(app, number)) is None:
-        hint = f"List revisions with `iarnet status {app} --revisions`."
+        hint = f"List revisions with `iarnet deployments revisions {app}`."
         raise NotFound(f"Application {app!r} has no revision r{number}.", where=f"{app} r{number}", hint=hint)
     return revision

@@ -189,6 +189,6 @@ async def _put_all(traffic: TrafficRepository, endpoints: Sequence[Endpoint]) ->
 async def _find_endpoints(traffic: TrafficRepository, instance: str) -> list[Endpoint]:
     found = [e for e in await traffic.list_endpoints() if e.instance == instance]
     if not found:
-        hint = "List endpoints with `iarnet endpoints`."
+        hint = "List endpoints with `iarnet services endpoints`."
         raise NotFound(f"Endpoint {instance!r} not found.", where=instance, hint=hint)
     return found

@@ -166,7 +166,7 @@ async def _check_patch(store: Store, app: App, patch: EnvPatch) -> None:
         if name in names:
             raise InvalidInput(f"{name} is both set and removed.", where=name, hint="Specify each variable once.")
         if format_variable_key(name, patch.component) in app.settings.inherited:
-            hint = f"Give it another value with `iarnet env set {app.name} {name}=VALUE`, which may be empty."
+            hint = f"Give it another value with `iarnet env set -a {app.name} {name}=VALUE`, which may be empty."
             raise InvalidInput(
                 f"{name} is inherited, so it cannot be removed from {app.name}.", where=name, hint=hint
             )
@@ -195,7 +195,7 @@ async def _check_unchanged(store: Store, app: App) -> None:
         raise ChangeInProgress(
             f"Another change to {app.name!r} is in progress.",
             where=app.name,
-            hint=f"Wait for it and try again, or cancel it with `iarnet cancel {app.name}`.",
+            hint=f"Wait for it and try again, or cancel it with `iarnet deployments cancel {app.name}`.",
         )
 
 

@@ -274,5 +274,5 @@ async def _resolve_branch(context: ApiContext, app: str, branch: str) -> str:
     validate_ref(branch)
     if head := (await context.list_refs(git)).heads.get(branch) if context.list_refs else None:
         return head
-    hint = f"List the branches with `iarnet branches {git.url}`."
+    hint = f"List the branches with `iarnet apps branches {git.url}`."
     raise RefNotFound(f"The repository has no branch {branch!r}.", where="branch", hint=hint)

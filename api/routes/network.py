@@ -108,7 +108,7 @@ async def get_membership(context: ContextDep) -> Membership:
     if context.membership is None:
         raise Conflict(
             "This process serves only the API and cannot be part of a network.",
-            where="iarnet api",
+            where="iarnet node api",
             hint="Send the request to a node that was started with `iarnet up`.",
         )
     return context.membership

@@ -59,13 +59,13 @@ async def reveal_node_key(target: TargetName, context: ContextDep, project: Proj
     """Return the password of the node's backups in a target, which hold every key. The request is audited."""
     name = (await _get_target(context, project, target)).node_key_secret
     if await context.secrets.get_version(name) is None:
-        hint = f"Run `iarnet backups schedule --node --target {target}`."
+        hint = f"Run `iarnet backups schedules set --node --target {target}`."
         raise NotFound(f"The node has never been backed up to {target}.", where=target, hint=hint)
     return BackupTargetKey(key=await context.secrets.get(name))
 
 
 async def _get_target(context: ApiContext, project: str, name: str) -> BackupTarget:
     if name == LOCAL_TARGET:
-        hint = "Add one on another disk or machine, with `iarnet backups targets add`."
+        hint = "Add one on another disk or machine, with `iarnet backups targets create`."
         raise InvalidInput(f"The node cannot be backed up to its own target {name}.", where="target", hint=hint)
     return await context.store.backup_policies.get_target(project, name)

@@ -179,7 +179,7 @@ async def receive_webhook(app: AppName, request: Request, context: ContextDep) -
         await _record_rejection(context, app, host, error.message)
         raise
     if trigger and trigger.is_paused:
-        message = f"Deploy on push is paused after a restore. Resume it with `iarnet push enable {app}`."
+        message = f"Deploy on push is paused after a restore. Resume it with `iarnet deployments on-push set {app}`."
         delivery = delivery.model_copy(update={"status": "ignored", "message": message})
     stored = await context.store.pushes.add_delivery(delivery)
     return DeliveryReceipt(id=stored.id, status=stored.status, is_duplicate=stored.duplicates > 0)

@@ -89,5 +89,5 @@ async def analyze_repository(body: AnalysisBody, context: ContextDep, scope: Sec
         async with asyncio.timeout(_ANALYSIS_TIMEOUT_S):
             return JSONResponse(analysis_to_json(await context.analyze(git, variables)))
     except TimeoutError:
-        hint = f"Import the repository, which has no such timeout: `iarnet import {body.url}`."
+        hint = f"Import the repository, which has no such timeout: `iarnet apps import {body.url}`."
         raise PrerequisiteMissing("The analysis timed out.", where=body.url, hint=hint) from None

@@ -85,14 +85,14 @@ async def delete_secret(name: SecretName, context: ContextDep, scope: SecretScop
     """Delete a secret; with `force`, even if it is in use."""
     stored = await scope.resolve(name)
     if stored not in (found := await context.secrets.names(stored)):
-        raise NotFound(f"Secret {name!r} not found.", where=name, hint="List secrets with `iarnet secrets ls`.")
+        raise NotFound(f"Secret {name!r} not found.", where=name, hint="List secrets with `iarnet env secrets ls`.")
     await authorize_change(scope, stored)
     # The store deletes by prefix, which would silently remove nested secrets too.
     if len(found) > 1:
         below = next((other for other in await scope.list_names() if other.startswith(f"{name}/")), name)
         raise Conflict(f"Other secrets are nested under {name!r}.", where=below, hint="Delete them first.")
     if not force and (users := await find_secret_references(context.store, stored, _list_readable(scope))):
-        hint = f"Remove those references first, or run `iarnet secrets rm {name} --force`."
+        hint = f"Remove those references first, or run `iarnet env secrets rm {name} --force`."
         raise Conflict(f"Secret {name!r} is used by {', '.join(users)}.", where=name, hint=hint)
     await context.secrets.delete(stored)
 

@@ -90,7 +90,7 @@ async def create_token(body: ApiTokenBody, principal: PrincipalDep, context: Con
     if owner != principal.name:
         authorize(principal, "user.manage", Resource(kind="user", name=owner))
     elif not isinstance(principal, UserPrincipal):
-        hint = "Create a service account with `iarnet users add NAME --no-password`, and pass `--user NAME`."
+        hint = "Create a service account with `iarnet admin users create NAME --no-password`, and pass `--user NAME`."
         raise Conflict(f"An API token belongs to a user, and {owner} is not one.", where="user", hint=hint)
     record, token = await create_api_token(
         context.store,
@@ -120,7 +120,9 @@ async def revoke_token(
     """Delete one of the caller's tokens, or with `user.manage` anyone's, and end its streams."""
     owner = None if principal.is_allowed("user.manage") else principal.name
     if not await context.store.credentials.delete_api_token(token_id, owner):
-        raise NotFound(f"Token {token_id!r} not found.", where=token_id, hint="List tokens with `iarnet tokens ls`.")
+        raise NotFound(
+            f"Token {token_id!r} not found.", where=token_id, hint="List tokens with `iarnet admin tokens ls`."
+        )
 
 
 @router.post(

@@ -84,7 +84,7 @@ async def add_route(
     traffic = context.store.traffic
     taken = {r.id for r in await traffic.list_routes()}
     if body.id in taken:
-        hint = f"Choose another ID, or remove the route with `iarnet routes rm {body.id}`."
+        hint = f"Choose another ID, or remove the route with `iarnet domains routes rm {body.id}`."
         raise AlreadyExists(f"Route {body.id!r} already exists.", where=body.id, hint=hint)
     id = body.id or make_unique_name(to_component_name(f"{body.app} {body.component} {body.path}"), taken)
     route = await validate_route(context.store, Route(id=id, **body.model_dump(exclude={"id"})))
@@ -159,7 +159,7 @@ async def _find_user_route(traffic: TrafficRepository, route_id: str) -> Route:
             where=route_id,
             hint=hint,
         )
-    hint = "List routes with `iarnet routes`."
+    hint = "List routes with `iarnet domains routes`."
     raise NotFound(f"Route {route_id!r} not found.", where=route_id, hint=hint)
 
 

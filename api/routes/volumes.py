@@ -156,7 +156,9 @@ async def _require_no_other_user(context: ApiContext, app: str, records: list[Vo
         keys = {record.key for record in records if record.provider_id != id}
         for instance in await provider.list_instances(context.owner, app) if keys else ():
             if keys.intersection(instance.volumes) and not is_volume_helper(instance.name):
-                hint = f"Pass `--provider {id}` to use that copy, or remove the instance with `iarnet reconcile`."
+                hint = (
+                    f"Pass `--provider {id}` to use that copy, or remove the instance with `iarnet node reconcile`."
+                )
                 raise Conflict(f"{instance.name} uses the copy on {id}.", where="provider", hint=hint)
 
 
@@ -174,7 +176,7 @@ async def _find_volume(context: ApiContext, app: str, key: str, provider: str) -
 
 def _require_unused(volume: VolumeView, force: bool) -> None:
     if volume.state == "in-use":
-        hint = f"Run `iarnet stop {volume.app}` first."
+        hint = f"Run `iarnet apps stop {volume.app}` first."
         raise Conflict(f"Volume {volume.name} is in use.", where=volume.name, hint=hint)
     if volume.state == "idle" and not force:
         hint = f"Add --force to delete it anyway; {volume.component} then starts with an empty volume."

@@ -104,7 +104,7 @@ class PeerServicer:
 
     async def _dispatch(self, request: ProviderCallRequest, context: grpc.aio.ServicerContext) -> bytes:
         if self._dispatcher is None:
-            hint = "Run `iarnet network init` on this node, join the caller to that network, and call over mTLS."
+            hint = "Run `iarnet network create` on this node, join the caller to that network, and call over mTLS."
             raise Unauthorized(
                 "Only members of this node's network may call its providers.", where="caller", hint=hint
             )

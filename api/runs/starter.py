@@ -112,7 +112,9 @@ class WorkflowStarter:
             run_id = await self.changes.start(kind, request, app=app, cause=cause, initiator="user", actor=self.actor)
         except ChangeInProgress as error:
             holder = self._accepted(*error.where.split("/"))
-            error.hint = f"Wait for it ({holder.url or holder.follow}), or cancel it with `iarnet cancel {app}`."
+            error.hint = (
+                f"Wait for it ({holder.url or holder.follow}), or cancel it with `iarnet deployments cancel {app}`."
+            )
             raise
         return self._report_start(change_workflow_id(app), run_id)
 

@@ -22,7 +22,7 @@ from iarnet.errors import Forbidden, ResetRefused, Unauthorized
 from iarnet.network.transport.server_limits import create_connection_limits
 from iarnet.network.transport.status import abort_with_error
 
-_KEY_HINT = "Run `iarnet temporal setup`."
+_KEY_HINT = "Run `iarnet node temporal setup`."
 # Temporal ends a long poll before the deadline, and refuses one that has none.
 _MAX_TIMEOUT_S = 70.0
 _OPTIONS = (("grpc.so_reuseport", 0), ("grpc.max_concurrent_streams", 100), ("grpc.max_connection_idle_ms", 300_000))

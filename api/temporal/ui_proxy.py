@@ -28,7 +28,7 @@ from iarnet.errors import IarnetError, InvalidInput, PrerequisiteMissing
 SIGN_IN_PATH = "/iarnet-sign-in"
 """A browser reuses a password for the directory of the path that asked for it, so this path has one segment."""
 
-_KEY_HINT = "Get a new link: run `iarnet temporal ui`, or select Open in Temporal in the web console."
+_KEY_HINT = "Get a new link: run `iarnet node temporal ui`, or select Open in Temporal in the web console."
 _REQUEST_HEADERS = ("accept", "accept-encoding", "content-type", "cookie", "x-csrf-token")
 _DROPPED_RESPONSE_HEADERS = ("connection", "content-length", "date", "transfer-encoding")
 _SECURITY_HEADERS = {"Cross-Origin-Resource-Policy": "same-origin", "X-Frame-Options": "SAMEORIGIN"}

@@ -16,6 +16,7 @@ async def check_not_autoscaled(store: Store, app: str, settings: Mapping[str, st
             raise Conflict(
                 f"{app}/{name} is autoscaled between {policy.min_replicas} and {policy.max_replicas} replicas.",
                 where=f"{name}.replicas",
-                hint=f"Change the bounds with `iarnet autoscale set {app} {name} --min N --max N`, or return to "
-                f"manual scaling with `iarnet autoscale rm {app} {name}`.",
+                hint=f"Change the bounds with `iarnet apps autoscale set -a {app} {name} --min N --max N`, "
+                "or return to "
+                f"manual scaling with `iarnet apps autoscale rm -a {app} {name}`.",
             )

@@ -30,7 +30,7 @@ def not_running_error(app: str, component: str = "") -> Conflict:
     """Return the error for an operation that needs a running instance."""
     message = f"Component {app}/{component} is not running." if component else f"Application {app} is not running."
     hint = (
-        f"Use `iarnet start {app}` if it is stopped, `iarnet scale` if it has no replicas, or `iarnet "
+        f"Use `iarnet apps start {app}` if it is stopped, `iarnet scale` if it has no replicas, or `iarnet "
         f"retry {app}` after a failure. Completed jobs are not restarted."
     )
     return Conflict(message, where=f"{app}/{component}".removesuffix("/"), hint=hint)

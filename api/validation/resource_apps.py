@@ -11,7 +11,7 @@ from iarnet.store.base import Store
 async def require_ordinary_app(store: Store, app: str) -> None:
     """Raise `Conflict` if the name is that of a resource."""
     if await store.resources.find(app):
-        hint = f"Use `iarnet resources update {app}` or `iarnet resources rm {app}`."
+        hint = f"Use `iarnet resources set {app}` or `iarnet resources rm {app}`."
         raise Conflict(f"{app} is a resource, which cannot be changed like an application.", where=app, hint=hint)
 
 

@@ -120,7 +120,7 @@ def _check_revisions(backends: Iterable[RouteBackend], endpoints: Iterable[Endpo
 def _check_duplicates(route: Route, others: Iterable[Route]) -> None:
     duplicate = next((o for o in others if o.id != route.id and _overlaps(o, route)), None)
     if duplicate:
-        hint = f"Remove it first with `iarnet routes rm {duplicate.id}`."
+        hint = f"Remove it first with `iarnet domains routes rm {duplicate.id}`."
         raise Conflict(f"Route {duplicate.id!r} already matches the same requests.", where=duplicate.id, hint=hint)
 
 

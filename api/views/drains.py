@@ -43,7 +43,7 @@ _STATUSES: dict[WorkflowExecutionStatus | None, DrainStatus] = {
 _TASK_HINTS: dict[TaskKind, str] = {
     "task": "Wait for it to end, or run `iarnet tasks stop {}`.",
     "claim": "Release it with `iarnet claims release {}`, and create it again.",
-    "allocation": "Wait for it to expire, or run `iarnet allocations release {}`.",
+    "allocation": "Wait for it to expire, or run `iarnet providers allocations release {}`.",
 }
 
 
@@ -129,7 +129,7 @@ async def _list_leases(store: Store, provider_id: str) -> list[DrainRemainder]:
             kind="lease",
             name=lease.id,
             reason=f"It belongs to node {lease.origin_name}.",
-            hint=f"Drain this provider on that node, or run `iarnet leases evict {lease.id}`.",
+            hint=f"Drain this provider on that node, or run `iarnet network leases evict {lease.id}`.",
         )
         for lease in await store.peer_leases.list(provider_id=provider_id)
         # A lease for tasks stays open while it is idle.

@@ -82,11 +82,11 @@ def list_type_views(catalog: ResourceCatalog) -> list[ResourceTypeView]:
 
 def _describe_app(resource: ManagedResource, app: AppView | None) -> _State:
     if app is None:
-        return _State("pending", f"If it stays undeployed, run `iarnet resources update {resource.name}`.")
+        return _State("pending", f"If it stays undeployed, run `iarnet resources set {resource.name}`.")
     status = _STATUS_OF_APP[app.status]
     provider_id = next((i.provider_id for c in app.components for i in c.instances), "")
     if resource.is_upgrading:
-        message = f"It is being upgraded. If that has stopped, run `iarnet resources update {resource.name}`."
+        message = f"It is being upgraded. If that has stopped, run `iarnet resources set {resource.name}`."
         return _State("deploying", message, provider_id)
     failure = app.deployment.failure if app.deployment else None
     if status == "ready" and any(component.state != "running" for component in app.components):

@@ -16,7 +16,7 @@ MAX_PROBED_PEERS = 64
 
 _MEMBERSHIP_HINT = (
     "Unverified peers are not members of a network, so nothing runs on them. To make them members, run "
-    "`iarnet network init` on one node, `iarnet network token` there for each other node, and "
+    "`iarnet network create` on one node, `iarnet network tokens create` there for each other node, and "
     "`iarnet network join TOKEN` on the others."
 )
 
@@ -120,7 +120,7 @@ def find_peer(peers: Sequence[Peer], key: str) -> Peer:
     found = [peer for peer in peers if peer.info.id == key]
     found = found or [peer for peer in peers if key in (peer.info.name, peer.info.address)]
     if not found:
-        raise NotFound(f"Peer {key!r} not found.", where=key, hint="List peers with `iarnet peers`.")
+        raise NotFound(f"Peer {key!r} not found.", where=key, hint="List peers with `iarnet network peers`.")
     if len(found) > 1:
         choices = ", ".join(f"{peer.info.id!r} ({peer.status})" for peer in found[:10])
         raise Conflict(f"{len(found)} nodes match {key!r}.", where=key, hint=f"Use an ID: {choices}.")

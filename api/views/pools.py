@@ -94,4 +94,4 @@ def _find_node(key: str, known: Sequence[PoolNode], former: Sequence[PoolNode]) 
             raise Conflict(f"{len(found)} nodes are named {key!r}.", where="nodes", hint=hint)
         if found:
             return found[0]
-    raise NotFound(f"Node {key!r} not found.", where="nodes", hint="List the members with `iarnet peers ls`.")
+    raise NotFound(f"Node {key!r} not found.", where="nodes", hint="List the members with `iarnet network peers ls`.")

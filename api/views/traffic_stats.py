@@ -43,7 +43,7 @@ async def load_app_view_with_traffic(context: ApiContext, app: str) -> AppView:
     if rollout := await context.store.rollouts.get_open(app):
         message = (
             f"r{rollout.stable_revision} runs beside r{rollout.revision} in rollout {rollout.id} ({rollout.status}). "
-            f"See `iarnet rollout status {app}`."
+            f"See `iarnet deployments rollouts show -a {app}`."
         )
         warning = AnalysisWarning(code="rollout", message=message)
         found = found.model_copy(update={"warnings": (warning, *found.warnings)})

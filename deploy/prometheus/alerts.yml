@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
-          description: "Run `iarnet prune`, and lower the retention settings."
+          description: "Run `iarnet node prune`, and lower the retention settings."
       - alert: IarnetProviderUnreachable
         expr: >-
           iarnet_provider_up{origin!="discovered"} == 0
@@ -64,7 +64,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.app }}/{{ $labels.component }} keeps restarting."
-          description: "Run `iarnet logs {{ $labels.app }} {{ $labels.component }}`."
+          description: "Run `iarnet logs {{ $labels.app }} -c {{ $labels.component }}`."
       - alert: IarnetDeploymentFailed
         expr: >-
           iarnet_last_deployment_status{status=~"failed|rolled-back"} == 1
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A deployment of {{ $labels.app }} has been running for more than an hour."
-          description: "Follow it with `iarnet events {{ $labels.app }}`, or cancel it."
+          description: "Follow it with `iarnet apps events {{ $labels.app }}`, or cancel it."
       - alert: IarnetHighErrorRate
         expr: >-
           rate(iarnet_errors_total[5m]) / sum without (code_class) (rate(iarnet_requests_total[5m])) > 0.05
@@ -87,7 +87,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.app }}/{{ $labels.component }} fail."
-          description: "Run `iarnet logs {{ $labels.app }} {{ $labels.component }}`."
+          description: "Run `iarnet logs {{ $labels.app }} -c {{ $labels.component }}`."
       - alert: IarnetQueueStalled
         expr: >-
           iarnet_queue_oldest_age_seconds > 1800
@@ -95,7 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Work has been waiting in the queue of {{ $labels.instance }} for {{ $value | humanizeDuration }}."
-          description: "Run `iarnet why` with the ID of a queued task."
+          description: "Run `iarnet tasks why` with the ID of a queued task."
       - alert: IarnetPeerDown
         expr: >-
           iarnet_gossip_peer_up == 0

@@ -13,6 +13,10 @@ from iarnet.cli.session import CliSession
 from iarnet.errors import InvalidInput
 
 _NAME_PATTERN = re.compile(r"[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?")
+_SCALE_HINTS = {
+    "show": "`iarnet status` shows the replicas.",
+    **dict.fromkeys(("memory", "cpu", "vm"), "Use `iarnet deploy --set COMPONENT.memory=1Gi`, or .cpu=2."),
+}
 
 REVISION_PATTERN = r"r?(?P<revision>[0-9]{1,9})"
 _SET_HELP = (
@@ -32,6 +36,13 @@ _SET_HELP = (
 )
 
 AppArgument = Annotated[str, typer.Argument(metavar="APP", help="Application name.", show_default=False)]
+"""A command's application. `add_app_selection` adds -a and the working directory as its sources."""
+AppFilterArgument = Annotated[
+    str | None, typer.Argument(metavar="APP", help="Only this application.", show_default=False)
+]
+ComponentOption = Annotated[
+    str | None, typer.Option("--component", "-c", metavar="NAME", help="Only this component.")
+]
 ComponentArgument = Annotated[str, typer.Argument(metavar="COMPONENT", help="Component name.", show_default=False)]
 SetOption = Annotated[
     list[str] | None,
@@ -132,9 +143,11 @@ def parse_replica_counts(texts: Sequence[str]) -> dict[str, int]:
     bad = next((text for text in texts if not re.fullmatch(r"[^=]+=[0-9]{1,3}", text)), None)
     if bad is not None:
         words = re.split("[ =]", " ".join(texts))
-        name = next((word for word in words if is_app_name(word) and not word.isdigit()), "web")
+        names = (word for word in words if is_app_name(word) and not word.isdigit() and word != "count")
+        name = next(names, "web")
         number = next((word for word in words if word.isdigit()), "2")
-        raise InvalidInput(f"Expected COMPONENT=N, got `{bad}`.", where="COMPONENT=N", hint=f"Use {name}={number}.")
+        hint = _SCALE_HINTS.get(bad, f"Use {name}={number}.")
+        raise InvalidInput(f"Expected COMPONENT=N, got `{bad}`.", where="COMPONENT=N", hint=hint)
     return {key: int(value) for key, value in parse_key_values(texts, "COMPONENT=N").items()}
 
 

@@ -12,11 +12,13 @@ _RANGE_NOTE = re.compile(rf"; {_RANGE}|\s*\[{_RANGE}\]")
 
 
 class PlainHelpCommand(TyperCommand):
-    """Command whose help shows arguments in the conventional form, such as `APP [COMPONENT]`."""
+    """Command whose help shows arguments in the conventional form, such as `ID [PATH]`."""
 
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words of the usage line, with optional arguments in brackets."""
-        return ["[OPTIONS]", *(f"{a.metavar}" if a.required else f"[{a.metavar}]" for a in self._arguments())]
+        words = [f"{a.metavar}" if a.required else f"[{a.metavar}]" for a in self._arguments()]
+        needs_option = any("--app" in each.opts for each in self.params) and "[APP" not in "".join(words)
+        return ["[OPTIONS]", *(["[-a APP]"] if needs_option else []), *words]
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         """List the arguments and options."""

@@ -61,7 +61,7 @@ def _forward(session: CliSession, path: tuple[str, ...], request: object, local:
         except IarnetError as error:
             session.output.print_error(error)
         except (WebSocketException, OSError) as error:
-            hint = "Connect again. If that fails too, check the node and your access with `iarnet whoami`."
+            hint = "Connect again. If that fails too, check the node and your access with `iarnet context show`."
             session.output.print_error(NodeUnreachable(f"The connection through the node ended: {error}", hint=hint))
         with suppress(OSError):
             local.shutdown(socket.SHUT_RDWR)  # wakes the upload

@@ -3,21 +3,22 @@
 import gc
 import os
 import sys
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated, Any, cast
+from typing import Annotated, Any
 
 import typer
-from typer.core import TyperCommand, TyperGroup, TyperOption
+from typer.core import TyperCommand
 
+from iarnet.cli.app_selection import add_app_selection
 from iarnet.cli.arguments import is_app_name
-from iarnet.cli.command_groups import Command, add_commands
+from iarnet.cli.command_groups import HELP_OPTIONS, Command, CommandGroup, LeafCommand, add_commands
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
 from iarnet.cli.help import format_command_sections
 from iarnet.cli.output import ConsoleOutput
 from iarnet.cli.session import CliSession
-from iarnet.cli.suggestions import suggest_command
+from iarnet.cli.suggestions import suggest_usage
 from iarnet.errors import IarnetError, InvalidInput
 
 GLOBAL_OPTIONS = {
@@ -32,21 +33,17 @@ GLOBAL_OPTIONS = {
 """Global options and the number of values that each takes."""
 
 
-class RootCommandGroup(TyperGroup):
+class RootCommandGroup(CommandGroup):
     """Root command group: accepts global options in any position and maps errors to exit codes."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move global options to the front, then parse."""
-        commands = (self.commands["run"], cast(TyperGroup, self.commands["claims"]).commands["create"])
-        options = (each for command in commands for each in command.params if isinstance(each, TyperOption))
-        run_options = {name for option in options if not option.is_flag for name in option.opts}
-        return super().parse_args(ctx, _hoist_global_options(args, run_options))
-
-    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        """Look up a command, suggesting the equivalent of one that is known from other tools."""
-        if not ctx.resilient_parsing and (suggestion := suggest_command(args[0])):
-            ctx.fail(f"No such command {args[0]!r}. {suggestion}")
-        return super().resolve_command(ctx, args)
+        try:
+            return super().parse_args(ctx, reorder_arguments(ctx, args))
+        except typer.TyperException as error:
+            if advice := suggest_usage((), error.format_message(), ()):
+                ctx.fail(f"{error.format_message()}\n{advice}")
+            raise
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """List the commands by section."""
@@ -65,6 +62,7 @@ def build_app(commands: Mapping[str, Command]) -> typer.Typer:
     root = typer.Typer(
         cls=RootCommandGroup,
         callback=_create_session,
+        context_settings={"help_option_names": HELP_OPTIONS},
         no_args_is_help=True,
         pretty_exceptions_enable=False,
         rich_markup_mode=None,
@@ -86,13 +84,13 @@ def run_program(program: Callable[[], object]) -> None:
         gc.freeze()
 
 
-def run_with_defaults(command: Callable[..., None], *arguments: str) -> None:
+def run_with_defaults(command: Callable[..., None], app: str | None = None) -> None:
     """Call a command as if it had been given no option. This skips Typer's parser, which imports Pydantic."""
     ctx = typer.Context(TyperCommand("iarnet"))
     try:
         with _report_errors(ctx):
             _create_session(ctx)
-            command(ctx, *arguments)
+            add_app_selection(command)(ctx, app_option=app)
     except typer.Exit as error:
         sys.exit(error.exit_code)
 
@@ -145,11 +143,14 @@ def _create_session(
         bool, typer.Option("--version", help="Show the version and exit.", callback=_print_version, is_eager=True)
     ] = False,
 ) -> None:
-    """Deploy and manage applications from Git repositories."""
+    """Deploy and manage applications from Git repositories.
+
+    Name an application with -a APP, or run the command in its repository.
+    """
     environ = dict(os.environ)
     for selected in (project, environ.get("IARNET_PROJECT")):
         if selected and not is_app_name(selected):
-            hint = "Use lowercase letters, digits and dashes. List projects with `iarnet projects ls`."
+            hint = "Use lowercase letters, digits and dashes. List projects with `iarnet admin projects ls`."
             raise InvalidInput("The name of the project is invalid.", where="--project", hint=hint)
     ctx.obj = CliSession(
         output=ConsoleOutput(as_json=as_json, environ=environ),
@@ -164,33 +165,40 @@ def _create_session(
     )
 
 
-def _hoist_global_options(args: list[str], run_options: Collection[str]) -> list[str]:
-    """Move global options to the front (`status shop --json` -> `--json status shop`).
-
-    Arguments after `--`, `exec` or the image of `run` and `claims create` are left in place. `run_options` are their
-    options that take a value.
-    """
+def reorder_arguments(ctx: Any, args: list[str]) -> list[str]:
+    """Put global options before the command, and `-a` and `help` after it. Another program's arguments stay."""
     front: list[str] = []
-    rest: list[str] = []
-    remaining = list(args)
-    while remaining:
-        arg = remaining.pop(0)
-        is_run = rest[:1] == ["run"] or rest[:2] == ["claims", "create"]
-        if arg == "--" or (arg == "exec" and not rest) or (is_run and not arg.startswith("-")):
-            rest += [arg, *remaining]
-            break
-        if is_run and arg in run_options and remaining:
-            rest += [arg, remaining.pop(0)]
-            continue
-        name, equals, _ = arg.partition("=")
-        # `providers add` has its own --context, which is that of a kubeconfig.
-        if name not in GLOBAL_OPTIONS or (name == "--context" and rest[:2] == ["providers", "add"]):
-            rest.append(arg)
-            continue
-        front.append(arg)
-        if GLOBAL_OPTIONS[name] and not equals and remaining:
-            front.append(remaining.pop(0))
-    return front + rest
+    path: list[str] = []
+    own: list[str] = []
+    command, rest = ctx.command, list(args)
+    while rest and isinstance(command, CommandGroup):
+        if taken := _take_option(rest, GLOBAL_OPTIONS):
+            front += taken
+        elif taken := _take_option(rest, {"-a": 1, "--app": 1, "help": 0}):
+            own += ["--help"] if taken == ["help"] else taken
+        elif command := command.get_command(ctx, rest[0]):
+            path.append(rest.pop(0))
+    foreign, own_options = [], {}
+    if isinstance(command, LeafCommand):
+        end = command.find_end_of_options(rest, [name for name, values in GLOBAL_OPTIONS.items() if values])
+        rest, foreign = rest[:end], rest[end:]
+        own_options = dict.fromkeys(command.options_with_value, 1)
+    remaining = []
+    while rest:
+        if taken := _take_option(rest, GLOBAL_OPTIONS):
+            front += taken
+        else:
+            remaining += _take_option(rest, own_options) or [rest.pop(0)]
+    # An unknown command must come first, or it would be taken for an argument of the group's `ls`.
+    return [*front, *path, *(own + remaining if command else remaining + own), *foreign]
+
+
+def _take_option(args: list[str], options: Mapping[str, int]) -> list[str]:
+    """Remove and return the first argument with its value, if it is one of `options`."""
+    name, equals, _ = args[0].partition("=")
+    count = 0 if name not in options else 1 if equals else 1 + options[name]
+    taken, args[:count] = args[:count], []
+    return taken
 
 
 def _get_output(ctx: Any) -> ConsoleOutput:

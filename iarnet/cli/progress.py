@@ -130,8 +130,8 @@ def _outcome_error(outcome: RunOutcome) -> IarnetError | None:
 
 def _inspect_hint(run: dict[str, Any]) -> str:
     if run.get("url"):
-        return f"Open the run in Temporal with `iarnet temporal ui {run['workflow_id']} {run['run_id']}`."
-    return "See `iarnet events APP` for details."
+        return f"Open the run in Temporal with `iarnet node temporal ui {run['workflow_id']} {run['run_id']}`."
+    return "See `iarnet apps events APP` for details."
 
 
 def _describe_temporal_link(session: CliSession, run: dict[str, Any]) -> str:
@@ -146,8 +146,8 @@ def _describe_temporal_link(session: CliSession, run: dict[str, Any]) -> str:
 def _print_detach_notice(output: ConsoleOutput, run: dict[str, Any]) -> None:
     app = str(run["workflow_id"]).split(".")[1]
     output.print_note(f"\nDetached. {run['workflow_id']} continues in the background.", style="yellow")
-    output.print_note(f"  follow it:  iarnet events {app} -f")
-    output.print_note(f"  cancel it:  iarnet cancel {app}")
+    output.print_note(f"  follow it:  iarnet apps events {app} -f")
+    output.print_note(f"  cancel it:  iarnet deployments cancel {app}")
 
 
 class ProgressRenderer:

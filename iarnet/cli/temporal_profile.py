@@ -42,7 +42,7 @@ def write_profile(file: Path, name: str, settings: Mapping[str, Any]) -> None:
             raise AlreadyExists(
                 f"The Temporal CLI already has a profile {name!r} that is not for IARNet.",
                 where=str(file),
-                hint="Choose another name, as in `iarnet temporal setup --profile iarnet`.",
+                hint="Choose another name, as in `iarnet node temporal setup --profile iarnet`.",
             )
         profile.update(settings)
         _write_private_file(file.resolve(), _format_table(config, ()).lstrip())

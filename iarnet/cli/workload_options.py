@@ -80,7 +80,9 @@ class WorkloadOptions:
     labels: Annotated[
         _Texts, typer.Option("--label", metavar="KEY=VALUE", help="Run on a provider with this label. Repeatable.")
     ] = None
-    policy: Annotated[_Text, typer.Option(metavar="NAME", help="Placement policy. See `iarnet scheduler ls`.")] = None
+    policy: Annotated[
+        _Text, typer.Option(metavar="NAME", help="Placement policy. See `iarnet providers policies ls`.")
+    ] = None
     max_price: Annotated[
         float | None, typer.Option(metavar="PRICE", help="Most to pay per hour. The lowest quote wins.")
     ] = None

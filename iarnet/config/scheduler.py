@@ -10,5 +10,6 @@ class SchedulerSettings(Value):
     """How this node chooses among the providers that can run a workload."""
 
     policy: PolicyName = Field(
-        default="default", description="placement policy, unless `iarnet scheduler set` or a workload selects one"
+        default="default",
+        description="placement policy, unless `iarnet providers policies set` or a workload selects one",
     )

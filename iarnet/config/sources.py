@@ -199,7 +199,7 @@ def _unknown_key_error(key: str, known: list[str], origin: ConfigOrigin) -> Inva
     suggestions = difflib.get_close_matches(key, known, n=1, cutoff=0.5) or [
         k for k in known if k.rsplit(".", 1)[-1] == key.rsplit(".", 1)[-1]
     ]
-    hint = f"Did you mean `{suggestions[0]}`?" if suggestions else "Run `iarnet config` to list all keys."
+    hint = f"Did you mean `{suggestions[0]}`?" if suggestions else "Run `iarnet node config` to list all keys."
     return InvalidConfig(f"Unknown key `{key}`.", where=str(origin), hint=hint)
 
 

@@ -141,5 +141,5 @@ class Autoscaler(Value):
 
 def build_unknown_autoscaler_error(app: str, component: str) -> NotFound:
     """Return the error for a component that has no autoscaler."""
-    hint = f"List the autoscalers with `iarnet autoscale ls {app}`."
+    hint = f"List the autoscalers with `iarnet apps autoscale ls {app}`."
     return NotFound(f"Component {app}/{component} has no autoscaler.", where=f"{app}/{component}", hint=hint)

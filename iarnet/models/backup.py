@@ -478,7 +478,9 @@ def require_no_verification(restores: Iterable[Restore], parent_id: str | None =
     for each in restores:
         if each.verify_only and each.status == "running" and each.backup_id != parent_id:
             message = f"A project verifies one backup at a time, and backup {each.backup_id} is being verified."
-            raise ChangeInProgress(message, where=each.app, hint=f"Wait for it, or run `iarnet cancel {each.app}`.")
+            raise ChangeInProgress(
+                message, where=each.app, hint=f"Wait for it, or run `iarnet deployments cancel {each.app}`."
+            )
 
 
 def backup_not_found_error(id: str) -> NotFound:

@@ -182,7 +182,9 @@ def derive_environment_app(base: str, name: str) -> str:
 
 def preview_not_found_error(base: str, app: str) -> NotFound:
     """Return the error for an application that is not a preview of `base`."""
-    return NotFound(f"{base} has no preview {app}.", where=app, hint=f"List them with `iarnet previews ls {base}`.")
+    return NotFound(
+        f"{base} has no preview {app}.", where=app, hint=f"List them with `iarnet environments previews ls {base}`."
+    )
 
 
 def _to_app_name(text: str) -> str:

@@ -207,7 +207,7 @@ class Instance(Value):
         return (
             f"{self.component} {self.exit_description}. Its data is kept, and automatic changes are paused.",
             f"Fix what it writes, raise its `storage` or free disk space. "
-            f"Then deploy, or run `iarnet restart {self.app}`.",
+            f"Then deploy, or run `iarnet apps restart {self.app}`.",
         )
 
     def inherit_storage_stop(self, known: "Instance | None") -> "Instance":

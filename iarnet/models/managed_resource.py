@@ -90,7 +90,7 @@ class ManagedResource(Value):
     def require_writable(self) -> None:
         """Raise `Conflict` during a major upgrade, which would lose what a new client writes."""
         if self.is_upgrading:
-            hint = f"Wait until it is `ready`. If the upgrade has stopped, run `iarnet resources update {self.name}`."
+            hint = f"Wait until it is `ready`. If the upgrade has stopped, run `iarnet resources set {self.name}`."
             raise Conflict(f"Resource {self.name} is being upgraded.", where=self.name, hint=hint)
 
 

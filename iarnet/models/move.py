@@ -129,4 +129,4 @@ def derive_move_id(run_id: str) -> str:
 
 def build_unknown_move_error(id: str) -> NotFound:
     """Return the error for a move that does not exist."""
-    return NotFound(f"Move {id} not found.", where=id, hint="List the moves with `iarnet moves ls`.")
+    return NotFound(f"Move {id} not found.", where=id, hint="List the moves with `iarnet volumes moves ls`.")

@@ -33,5 +33,8 @@ class Pool(Value):
 
 def build_unknown_pool_error(name: str, where: str = "placement.pool") -> NotFound:
     """Return the error for a pool that does not exist."""
-    hint = f"List pools with `iarnet pools ls`, or create it with `iarnet pools create {name} --node NODE`."
+    hint = (
+        "List pools with `iarnet providers pools ls`, "
+        f"or create it with `iarnet providers pools create {name} --node NODE`."
+    )
     return NotFound(f"Pool {name!r} not found.", where=where, hint=hint)

@@ -37,4 +37,4 @@ def is_visible(name: str | None, included: ProjectFilter | AppFilter) -> bool:
 def project_not_found_error(name: str) -> NotFound:
     """Return the error for a project that does not exist, or that the caller is not a member of."""
     name = name[:200]
-    return NotFound(f"Project {name!r} not found.", where=name, hint="List projects with `iarnet projects ls`.")
+    return NotFound(f"Project {name!r} not found.", where=name, hint="List projects with `iarnet admin projects ls`.")

@@ -182,7 +182,7 @@ def estimate_task_lease(task: Task) -> Lease:
 
 
 def format_amount(kind: QuotaKind, amount: float) -> str:
-    """Format an amount in the notation of `iarnet quotas set`."""
+    """Format an amount in the notation of `iarnet admin quotas set`."""
     if kind == "monthly_spend":
         return f"{amount:.6f}".rstrip("0").rstrip(".")
     if kind == "workloads":

@@ -76,7 +76,7 @@ class ResourceBinding(BindingOptions):
     def require_compatible(self, other: "ResourceBinding") -> None:
         """Raise `Conflict` if this binding cannot be added while its resource has `other`."""
         if reason := self._find_conflict(other):
-            hint = f"Bind another resource, or run `iarnet resources unbind {self.resource} {other.app}`."
+            hint = f"Bind another resource, or run `iarnet resources unbind -a {other.app} {self.resource}`."
             raise Conflict(f"{self.resource} is bound to {other.app}, and {reason}.", where=self.resource, hint=hint)
 
     def _find_conflict(self, other: "ResourceBinding") -> str:

@@ -142,7 +142,9 @@ class RolloutRequest(Value):
 
 def build_unknown_rollout_error(id: str) -> NotFound:
     """Return the error for a rollout that does not exist."""
-    return NotFound(f"Rollout {id} not found.", where=id, hint="List the rollouts with `iarnet rollout ls`.")
+    return NotFound(
+        f"Rollout {id} not found.", where=id, hint="List the rollouts with `iarnet deployments rollouts ls`."
+    )
 
 
 def build_open_rollout_error(rollout: Rollout, action: str) -> RolloutRefused:
@@ -150,5 +152,6 @@ def build_open_rollout_error(rollout: Rollout, action: str) -> RolloutRefused:
     return RolloutRefused(
         f"{rollout.app} cannot be {action} during rollout {rollout.id}.",
         where=rollout.id,
-        hint=f"Wait for it, or run `iarnet rollout promote {rollout.app}` or `iarnet rollout abort {rollout.app}`.",
+        hint=f"Wait for it, or run `iarnet deployments rollouts promote -a {rollout.app}` or "
+        f"`iarnet deployments rollouts abort -a {rollout.app}`.",
     )

@@ -116,4 +116,4 @@ class CredentialAccess(NamedTuple):
 
 def user_not_found_error(name: str) -> NotFound:
     """Return the error for a user that does not exist."""
-    return NotFound(f"User {name!r} not found.", where=name, hint="List users with `iarnet users ls`.")
+    return NotFound(f"User {name!r} not found.", where=name, hint="List users with `iarnet admin users ls`.")

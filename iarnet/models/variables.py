@@ -73,7 +73,7 @@ def get_app_variables(overrides: AppOverrides) -> dict[str, str]:
         if not key.startswith(prefix):
             continue
         if not (found := _SECRET_NAME.fullmatch(name)):
-            hint = "Set it with `iarnet env set APP --secret NAME`."
+            hint = "Set it with `iarnet env set -a APP --sensitive NAME`."
             raise InvalidInput(f"{key} cannot be set from the stored secret {name!r}.", where=key, hint=hint)
         variables[key.removeprefix(prefix)] = format_secret_reference(found[1])
     return variables

@@ -54,5 +54,5 @@ class NodePeerCalls:
                 await self._is_started.wait()
         if self._client is None:
             message = f"Cannot call the node {node_id}: this node is not connected to a network."
-            raise NodeUnreachable(message, where=node_id, hint="See `iarnet network status`.")
+            raise NodeUnreachable(message, where=node_id, hint="See `iarnet network show`.")
         return self._client

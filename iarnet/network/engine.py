@@ -126,14 +126,16 @@ class GossipEngine:
         """Probe a peer now and return the round-trip time in seconds. See `GossipService.ping`."""
         record = self._core.table.get(node_id)
         if record is None or not record.is_listed or node_id == self._core.context.node_id:
-            raise NotFound(f"The peer {node_id[:100]!r} is unknown.", where="node", hint="See `iarnet peers`.")
+            raise NotFound(
+                f"The peer {node_id[:100]!r} is unknown.", where="node", hint="See `iarnet network peers`."
+            )
         rtt_s = None if record.status == "revoked" else await self._probe(node_id, self._preset.timeout_s)
         if rtt_s is None:
             name = record.entry.claim.info.name
             raise NodeUnreachable(
                 f"The peer {name} did not answer, directly or through other members.",
                 where=name,
-                hint="Check that it is running, and see its status in `iarnet peers`.",
+                hint="Check that it is running, and see its status in `iarnet network peers`.",
             )
         return rtt_s
 

@@ -62,7 +62,8 @@ def constrain_demand(demand: PlacementDemand, revision: Revision, locations: Map
                 f"{demand.component} mounts {name}, which {problem}.",
                 component=demand.component,
                 where=name,
-                hint=f"Bind a resource on the same provider, or run `iarnet resources unbind {name} {revision.app}`.",
+                hint="Bind a resource on the same provider, "
+                f"or run `iarnet resources unbind -a {revision.app} {name}`.",
             )
         pin = {"pinned": locations[name], "replica_pins": {}, "pinned_because": f"the volume of {name} is there"}
         demand = demand.model_copy(update=pin)

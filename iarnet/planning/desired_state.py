@@ -43,7 +43,8 @@ def check_required_variables(app: str, missing: Sequence[RequiredVariable]) -> N
     raise MissingVariable(
         f"Required variables are not set: {'; '.join(described).removesuffix('.')}.",
         where=f"{missing[0].file}:{missing[0].line}",
-        hint=f"Run `iarnet env set {app} {' '.join(assignments)}` (with --secret for secrets) before you deploy, or "
+        hint=f"Run `iarnet env set -a {app} {' '.join(assignments)}` (with --secret for secrets) before you "
+        "deploy, or "
         f"repeat the deployment with `--env {' --env '.join(assignments)}`.",
     )
 
@@ -51,7 +52,7 @@ def check_required_variables(app: str, missing: Sequence[RequiredVariable]) -> N
 def check_has_components(app: str, components: Sequence[Component]) -> None:
     """Raise `NothingToRun` if overrides have removed every component."""
     if not components:
-        hint = f"Keep at least one component, or stop the application with `iarnet stop {app}`."
+        hint = f"Keep at least one component, or stop the application with `iarnet apps stop {app}`."
         raise NothingToRun(f"The overrides remove every component of {app}.", where=app, hint=hint)
 
 
@@ -91,7 +92,7 @@ def validate_component(app: str, component: Component) -> None:
             f"{component.name} requires build secrets that are not set: {', '.join(missing)}.",
             component=component.name,
             where=f"{component.name}.build.{missing[0]}",
-            hint=f"Store each with `iarnet secrets set NAME`, and run `iarnet deploy {app} {flags}`.",
+            hint=f"Store each with `iarnet env secrets set NAME`, and run `iarnet deploy {app} {flags}`.",
         )
     empty_file = next((file for file in component.files if file.value is None and file.secret is None), None)
     if empty_file:

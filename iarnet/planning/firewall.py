@@ -52,7 +52,7 @@ def build_obstacle_error(rule: FirewallRule, provider_id: str, obstacle: str) ->
     return ProviderRefused(
         f"The firewall rule {rule.id} of {rule.app} cannot be enforced on {provider_id}: {obstacle}.",
         where=provider_id,
-        hint=f"Use another provider, or remove the rule with `iarnet firewall rm {rule.app} {rule.id}`.",
+        hint=f"Use another provider, or remove the rule with `iarnet services firewall rm -a {rule.app} {rule.id}`.",
     )
 
 

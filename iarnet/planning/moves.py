@@ -129,7 +129,7 @@ def require_requested_placement(plan: Plan, move: MovePlan) -> None:
         raise Conflict(
             f"{', '.join(others)} would have to move too, for example because a provider has no tunnels.",
             where=move.target,
-            hint=f"Move them together: `iarnet move {plan.app} {names} --to {move.target}`.",
+            hint=f"Move them together: `iarnet apps move -a {plan.app} {names} --to {move.target}`.",
         )
 
 
@@ -224,7 +224,7 @@ def _require_copyable(plan: MovePlan, state: MoveState) -> None:
         raise VolumeUnavailable(message, where=plan.source, hint="Restore the provider, or restore a backup.")
     for move in state.open_moves:
         if move.spare_copy == plan.target and move.keys & keys:
-            hint = f"Delete that copy with `iarnet moves confirm {app} {move.id}`."
+            hint = f"Delete that copy with `iarnet volumes moves confirm -a {app} {move.id}`."
             raise Conflict(f"Move {move.id} has left a copy on {plan.target}.", where=plan.target, hint=hint)
     require_free_target(app, plan, {record.key for record in state.volumes if record.provider_id == plan.target})
 

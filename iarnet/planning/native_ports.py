@@ -19,7 +19,7 @@ def reject_routes(app: str, provider_id: str, routes: Sequence[Route]) -> None:
         raise ProviderRefused(
             f"{app} has the route {route.id}, and the Services of {provider_id} do not support routes.",
             where=route.id,
-            hint=f"Remove it with `iarnet routes rm {route.id}`, or deploy to a Docker provider.",
+            hint=f"Remove it with `iarnet domains routes rm {route.id}`, or deploy to a Docker provider.",
         )
 
 
@@ -153,7 +153,7 @@ def check_native_names(
             else:
                 warnings.append(
                     f"{WARNING_PREFIX}{name} cannot resolve {min(aliases - known)} until you run "
-                    f"`iarnet restart {revision.app} {name}`"
+                    f"`iarnet apps restart {revision.app} -c {name}`"
                 )
     return stale, warnings
 

@@ -44,6 +44,6 @@ def check_remote_names(
             else:
                 warnings.append(
                     f"{WARNING_PREFIX}{name} cannot resolve {other.name}, which runs on another provider, until you "
-                    f"run `iarnet restart {revision.app} {name}`"
+                    f"run `iarnet apps restart {revision.app} -c {name}`"
                 )
     return stale, warnings

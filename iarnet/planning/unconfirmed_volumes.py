@@ -34,6 +34,6 @@ def build_unconfirmed_volume_error(record: VolumeRecord) -> VolumeUnavailable:
         f"The node's backup has volume {app}/{record.key} on {record.provider_id}, but no instance was found that "
         "uses it there, so it may have moved since.",
         where=f"{app}/{record.key}",
-        hint=f"If the data is still there, run `iarnet volumes confirm {app} {component}`. If it has moved, add "
+        hint=f"If the data is still there, run `iarnet volumes confirm -a {app} {component}`. If it has moved, add "
         f"`--provider ID`. `iarnet volumes ls {app}` lists the copies.",
     )

@@ -67,7 +67,7 @@ def describe_written_files(component: str, directories: Sequence[str], size_byte
 def suggest_volume(app: str, component: str, directories: Iterable[str]) -> str:
     """Return a sentence with the command that turns the directories into volumes, or "" if none can be one."""
     paths = [each for each in directories if each != "/"]
-    command = shlex.join(["iarnet", "volumes", "create", app, component, *paths])
+    command = shlex.join(["iarnet", "volumes", "create", "-a", app, component, *paths])
     return f"To keep them in a volume, run `{command}`." if paths else ""
 
 
@@ -76,7 +76,7 @@ def describe_saved_files(saved: SavedFiles, *, is_final: bool, problem: str = ""
     until = f"until {saved.expires_at:%Y-%m-%d %H:%M} UTC"
     kept = f"{problem.rstrip('.')}, so the stopped container is kept on {saved.provider_id} {until}."
     command = "" if is_final else suggest_volume(saved.app, saved.component, saved.directories)
-    download = f"Download them with `iarnet volumes files download {saved.app} {saved.id}`."
+    download = f"Download them with `iarnet volumes files download -a {saved.app} {saved.id}`."
     sentences = (
         describe_written_files(saved.component, saved.directories, saved.size_bytes),
         kept if problem else f"They are saved {until}.",

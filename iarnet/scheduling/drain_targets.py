@@ -105,5 +105,6 @@ class DrainPlanner:
         raise InsufficientCapacity(
             f"No provider can take {', '.join(names)}: {reasons or 'there is no other that the same node reaches'}.",
             where=app,
-            hint=f"Add a provider, or move the components yourself with `iarnet move {app} COMPONENT --to PROVIDER`.",
+            hint="Add a provider, or move the components yourself with "
+            f"`iarnet apps move -a {app} COMPONENT --to PROVIDER`.",
         )

@@ -28,7 +28,7 @@ def select_lost_providers(names: Sequence[str], states: Sequence[ProviderState],
     known = {*nodes, *(key for each in keys.values() for key in each)} - {""}
     for name in (each for each in names if each not in known):
         suggestion = "".join(f"Did you mean {match}? " for match in get_close_matches(name, known, n=1))
-        hint = f"{suggestion}List nodes with `iarnet peers ls`, and providers with `iarnet providers ls`."
+        hint = f"{suggestion}List nodes with `iarnet network peers ls`, and providers with `iarnet providers ls`."
         raise NotFound(f"Node or provider {name!r} not found.", where="lose", hint=hint)
     return sorted(id for id, each in keys.items() if not each.isdisjoint(names))
 

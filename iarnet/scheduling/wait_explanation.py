@@ -59,7 +59,7 @@ def format_names(names: Sequence[str]) -> str:
 def _explain_unplanned(snapshot: QueueSnapshot, task: Task) -> WaitExplanation:
     """Explain a task whose provider is already known, because its owner is being asked or by its allocation."""
     if task.spec.allocation:
-        remedy = f"It runs only in its allocation. See `iarnet why {task.spec.allocation}`."
+        remedy = f"It runs only in its allocation. See `iarnet tasks why {task.spec.allocation}`."
         return WaitExplanation(reason=task.message or "Waiting for its allocation.", remedies=(remedy,))
     asked = next((each.attempts[-1].provider_id for each in snapshot.active if each.id == task.id), "")
     return WaitExplanation(reason=f"Waiting for the owner of {asked} to answer." if asked else task.message)
@@ -88,14 +88,18 @@ def _list_remedies(snapshot: QueueSnapshot, task: Task, replay: PassReplay, rank
         *_try_higher_priority(snapshot, task),
         *_try_fewer_constraints(snapshot, task),
     )
-    return remedies or ("Free capacity, or add a provider. `iarnet simulate --add` shows whether one would help.",)
+    return remedies or (
+        "Free capacity, or add a provider. `iarnet providers simulate --add` shows whether one would help.",
+    )
 
 
 def _list_quota_remedies(snapshot: QueueSnapshot, task: Task) -> tuple[str, ...]:
     account = snapshot.accounts[task.project]
     unlimited = account.model_copy(update={"quota": Quota(max_priority=account.quota.max_priority)})
     decision = _decide(snapshot.model_copy(update={"accounts": snapshot.accounts | {task.project: unlimited}}), task)
-    advice = f"Stop other work of the project, or have its quota raised. See `iarnet quotas show {task.project}`."
+    advice = (
+        f"Stop other work of the project, or have its quota raised. See `iarnet admin quotas show {task.project}`."
+    )
     return (
         (f"Without the quota, it would start {start}.", advice) if (start := _describe_start(decision)) else (advice,)
     )

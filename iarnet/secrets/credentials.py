@@ -39,7 +39,7 @@ async def read_credential(
 def build_unmountable_error(stored: str) -> Forbidden:
     """Return the error for a credential that a workload refers to."""
     name = split_secret_name(stored)[1]
-    hint = "Give the workload a secret of its own, such as with `iarnet secrets set shop/token`."
+    hint = "Give the workload a secret of its own, such as with `iarnet env secrets set shop/token`."
     return Forbidden(f"The secret {name!r} is a credential, which only the node may use.", where=name, hint=hint)
 
 
@@ -50,6 +50,6 @@ def build_destination_error(
     name, allowed = split_secret_name(stored)[1], "It has no destination yet."
     if scope and scope.purpose != "unassigned":
         allowed = f"Its purpose is {scope.purpose}{', at ' if scope.urls else ''}{', '.join(scope.urls)}."
-    command = f"iarnet secrets set credentials/NAME{' --url URL' if purpose == 'git' else ''}"
+    command = f"iarnet env secrets set credentials/NAME{' --url URL' if purpose == 'git' else ''}"
     hint = f"Store a credential for this destination with `{command}`."
     return Forbidden(f"The credential {name!r} may not be used for {url}. {allowed}", where=name, hint=hint)

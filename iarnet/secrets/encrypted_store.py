@@ -149,7 +149,7 @@ class EncryptedSecretStore:
         ciphertext = await self._rows.get(_storage_key(name))
         if ciphertext is None:
             _, given = split_secret_name(name)
-            hint = f"Store it first: `iarnet secrets set {given}`."
+            hint = f"Store it first: `iarnet env secrets set {given}`."
             raise NotFound(f"Secret {given!r} not found.", where=given, hint=hint)
         value = self._decrypt(name, ciphertext)
         self._masked.add(await self._find_owner(name), ciphertext[:HEADER_BYTES], value)

@@ -129,7 +129,7 @@ def _find_mode(objects: GitObjectReader, parent: SourceSnapshot, path: str, text
     entry = find_entry(objects, parent.tree, path)
     if entry is None:
         if text is None:
-            hint = f"List the files with `iarnet code ls {parent.app}`."
+            hint = f"List the files with `iarnet apps code ls {parent.app}`."
             raise NotFound(f"There is no file {path!r} to delete.", where=path, hint=hint)
         return _REGULAR_FILE
     if problem := _describe_obstacle(objects, entry, path):

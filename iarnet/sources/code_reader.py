@@ -48,7 +48,7 @@ def read_file(objects: GitObjectReader, source: SourceSnapshot, path: str) -> Fi
     """Read the beginning of a file. Symlinks are not followed. Raises `InvalidInput` or `NotFound`."""
     entry = find_entry(objects, _find_root(objects, source), path)
     if entry is None or entry.path != path or entry.is_directory:
-        hint = f"List the files with `iarnet code ls {source.app}`."
+        hint = f"List the files with `iarnet apps code ls {source.app}`."
         raise NotFound(f"Commit {source.commit[:12]} has no file {path[:200]!r}.", where=path[:200], hint=hint)
     size, text, read_only = read_entry(objects, entry)
     return FileContent(

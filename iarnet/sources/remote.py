@@ -203,8 +203,11 @@ class GitRemote:
         if not self.access.scope or self._may_send(url):
             return ""
         if self.access.scope.allows("git", url):
-            return "A preview may not use the credential here. Run `iarnet previews configure APP --repository URL`."
-        return "The credential is not for this URL. Store it again with `iarnet secrets set` and one more --url."
+            return (
+                "A preview may not use the credential here. "
+                "Run `iarnet environments preview-policy set APP --repository URL`."
+            )
+        return "The credential is not for this URL. Store it again with `iarnet env secrets set` and one more --url."
 
     async def list_refs(self, *patterns: str) -> dict[str, str]:
         """Map the refs that end with one of `patterns` to their SHAs. `HEAD` is the default branch."""

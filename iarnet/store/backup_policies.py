@@ -74,7 +74,7 @@ class SqlBackupPolicyRepository:
 
         def work(connection: Connection) -> None:
             if (of_node := _read_target(connection, project, name).node_schedule) and of_node.enabled:
-                hint = f"First run `iarnet backups schedule --node --target {name} --off`."
+                hint = f"First run `iarnet backups schedules rm --node --target {name}`."
                 raise Conflict(f"The node is backed up to the target {name}.", where=name, hint=hint)
             needed = set(connection.scalars(select(restores.c.backup_id).where(restores.c.is_open)))
             for backup in select_rows(connection, _BACKUPS, project=project, target=name).scalars().all():
@@ -85,7 +85,7 @@ class SqlBackupPolicyRepository:
                 raise Conflict(f"The backup target {name} still holds the backup {id}.", where=name, hint=hint)
             for each in connection.scalars(_SCHEDULES).all():
                 if each.enabled and (each.project, each.target) == (project, name):
-                    hint = f"Change it with `iarnet backups schedule {each.app} --target TARGET`."
+                    hint = f"Change it with `iarnet backups schedules set {each.app} --target TARGET`."
                     raise Conflict(f"The schedule of {each.app} uses the target {name}.", where=name, hint=hint)
             delete_rows(connection, backup_targets, project=project, name=name)
 

@@ -249,7 +249,7 @@ def _require_plausible_count(connection: Connection, parties: dict[str, str], ad
         raise PayloadTooLarge(
             "The owner has sent far more usage records than this node's leases there explain.",
             where=parties["owner"],
-            hint="Compare `iarnet costs records` on both nodes.",
+            hint="Compare `iarnet admin costs records` on both nodes.",
         )
 
 

@@ -59,7 +59,7 @@ class SqlCredentialRepository:
             require_user_row(connection, token.user)
             if len(self._select(connection, user=token.user, kind="api-token")) >= MAX_API_TOKENS_PER_USER:
                 message = f"{token.user} already has {MAX_API_TOKENS_PER_USER} API tokens."
-                raise Conflict(message, where=token.user, hint="Revoke some with `iarnet tokens revoke`.")
+                raise Conflict(message, where=token.user, hint="Revoke some with `iarnet admin tokens rm`.")
             self._insert(connection, token, secret_hash=secret_hash)
 
         await self._database.write_serializable(work)

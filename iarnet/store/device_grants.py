@@ -96,5 +96,5 @@ def _pick_devices(
         f"{'Its allocation' if lease.parent else lease.provider_id} has insufficient devices: {shortage}.",
         where=lease.provider_id,
         component=lease.component,
-        hint="Request less, or free a device. `iarnet gpus` shows what holds each one.",
+        hint="Request less, or free a device. `iarnet providers gpus` shows what holds each one.",
     )

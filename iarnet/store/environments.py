@@ -211,7 +211,8 @@ def _insert_preview(
         raise Conflict(
             f"{base.name} has reached its limit of previews ({policy.limit}).",
             where=base.name,
-            hint=f"Delete one with `iarnet previews rm`, or run `iarnet previews configure {base.name} --limit N`.",
+            hint="Delete one with `iarnet environments previews rm`, "
+            f"or run `iarnet environments preview-policy set {base.name} --limit N`.",
         )
     name, app = source.derive_names(base.name)
     preview = Preview(

@@ -42,7 +42,7 @@ class SqlFirewallRepository:
             for rule in select_rows(connection, _RULES, app=app, id=id).scalars().all():
                 _require_own_rule(rule)
             if not delete_rows(connection, firewall_rules, app=app, id=id):
-                hint = f"List the rules with `iarnet firewall ls {app}`."
+                hint = f"List the rules with `iarnet services firewall ls {app}`."
                 raise NotFound(f"{app} has no firewall rule {id!r}.", where=id, hint=hint)
 
         await self._database.write(work)
@@ -79,7 +79,7 @@ def add_rule(connection: Connection, rule: FirewallRule, *, replace: bool) -> Fi
         hint = "Pass --replace to change its sources." if rule.sources else "Nothing needs to be done."
         raise AlreadyExists(f"{rule.app} already has the firewall rule {rule.id}.", where=rule.id, hint=hint)
     if rule.id not in existing and len(existing) >= MAX_RULES:
-        hint = f"Remove a rule with `iarnet firewall rm {rule.app} RULE`."
+        hint = f"Remove a rule with `iarnet services firewall rm -a {rule.app} RULE`."
         raise Conflict(f"{rule.app} has reached the limit of {MAX_RULES} firewall rules.", where=rule.app, hint=hint)
     if rule.source_app:
         read_app(connection, rule.source_app)
@@ -99,7 +99,7 @@ def copy_restrictions(connection: Connection, source: str, target: str) -> None:
 
 def _require_own_rule(rule: FirewallRule) -> None:
     if rule.is_binding:
-        hint = f"To remove it, run `iarnet resources unbind {rule.app} {rule.source_app}`."
+        hint = f"To remove it, run `iarnet resources unbind -a {rule.source_app} {rule.app}`."
         raise Conflict(f"The firewall rule {rule.id} belongs to a binding.", where=rule.id, hint=hint)
 
 

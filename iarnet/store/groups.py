@@ -33,7 +33,10 @@ class SqlGroupRepository:
     async def require_membership(self, name: str) -> None:
         """Look for a joined group with this name."""
         if name not in (await self._database.read(_read_groups_by_node)).get("", ()):
-            hint = "List groups with `iarnet groups ls`, and accept an invitation with `iarnet groups join`."
+            hint = (
+                "List groups with `iarnet network groups ls`, "
+                "and accept an invitation with `iarnet network groups join`."
+            )
             message = f"This node is not a member of a group named {name}."
             raise NotFound(message, where="placement.group", hint=hint)
 

@@ -56,7 +56,7 @@ class SqlManagedResourceRepository:
         def work(connection: Connection) -> ManagedResource:
             resource = read_resource(connection, name)
             if apps := sorted(select_rows(connection, _BOUND_APPS, resource=name).scalars()):
-                hint = f"Unbind it first: `iarnet resources unbind {name} {apps[0]}`."
+                hint = f"Unbind it first: `iarnet resources unbind -a {apps[0]} {name}`."
                 raise Conflict(f"Resource {name} is bound to {', '.join(apps)}.", where=name, hint=hint)
             return _write(connection, resource.model_copy(update={"is_deleting": True}))
 

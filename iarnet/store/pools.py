@@ -30,7 +30,7 @@ class SqlPoolRepository:
 
         def work(connection: Connection) -> None:
             if select_rows(connection, _ALL, name=pool.name).first():
-                hint = f"Choose another name, or change it with `iarnet pools edit {pool.name}`."
+                hint = f"Choose another name, or change it with `iarnet providers pools set {pool.name}`."
                 raise AlreadyExists(f"Pool {pool.name} already exists.", where="name", hint=hint)
             connection.execute(pools.insert(), {"name": pool.name, "pool": pool})
 

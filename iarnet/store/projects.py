@@ -157,8 +157,10 @@ def _require_no_secrets_or_templates(connection: Connection, project: str) -> No
     if stored := connection.scalar(select(tables.secrets.c.name).where(has_secret_prefix(prefix)).limit(1)):
         kind, _, rest = (name := stored.removeprefix(prefix).rstrip("/")).partition("/")
         if kind == REGISTRY_SECRET_PREFIX:
-            raise _not_empty_error(project, f"a credential for {rest.partition('/')[0]}", "iarnet registries ls")
-        raise _not_empty_error(project, f"the secret {name}", "iarnet secrets ls")
+            raise _not_empty_error(
+                project, f"a credential for {rest.partition('/')[0]}", "iarnet admin registries ls"
+            )
+        raise _not_empty_error(project, f"the secret {name}", "iarnet env secrets ls")
     templates = tables.task_templates.c
     query = select(templates.template).where(templates.name.startswith(build_template_key(project, "")))
     if template := connection.scalar(query.limit(1)):

@@ -68,7 +68,7 @@ def _add(connection: Connection, binding: ResourceBinding) -> ResourceBinding:
     if existing := next((each for each in others if each.app == app), None):
         if existing.model_copy(update={"access_port": None}) == binding:
             return existing
-        hint = f"To change the binding, first run `iarnet resources unbind {name} {app}`."
+        hint = f"To change the binding, first run `iarnet resources unbind -a {app} {name}`."
         raise AlreadyExists(f"{name} is already bound to {app}.", where=name, hint=hint)
     for other in others:
         binding.require_compatible(other)

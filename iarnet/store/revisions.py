@@ -127,7 +127,7 @@ def _branch_moved_error(app: str, expected: str) -> Conflict:
     return Conflict(
         f"Commit {expected[:12]} is not the last edit of {app}.",
         where=app,
-        hint=f"Review the edits with `iarnet code log {app}`, and start from the last one.",
+        hint=f"Review the edits with `iarnet apps code log {app}`, and start from the last one.",
     )
 
 

@@ -48,7 +48,7 @@ class SqlRoleBindingRepository:
                 if not delete_rows(connection, role_bindings, **_build_key(subject_kind, subject, project)):
                     place = f"the project {project}" if project else "all projects"
                     message = f"The {subject_kind} {subject!r} has no role in {place}."
-                    raise NotFound(message, where=subject, hint="List bindings with `iarnet roles bindings`.")
+                    raise NotFound(message, where=subject, hint="List bindings with `iarnet admin roles grants`.")
 
         await self._database.write_serializable(work)
 
@@ -92,7 +92,7 @@ def keep_last_administrator(connection: Connection) -> Iterator[None]:
     had_one = connection.execute(_ANY_ADMINISTRATOR).first()
     yield
     if had_one and not connection.execute(_ANY_ADMINISTRATOR).first():
-        hint = "First run `iarnet roles grant administrator --user NAME --all-projects` for another user."
+        hint = "First run `iarnet admin roles grant administrator --user NAME --all-projects` for another user."
         raise Conflict(f"{had_one.subject} is the last administrator.", where=had_one.subject, hint=hint)
 
 

@@ -29,7 +29,7 @@ class SqlUserRepository:
 
         def work(connection: Connection) -> User:
             if find_user_row(connection, name):
-                hint = "Choose another name, or reset the password with `iarnet users passwd`."
+                hint = "Choose another name, or reset the password with `iarnet admin users passwd`."
                 raise AlreadyExists(f"User {name!r} already exists.", where=name, hint=hint)
             return self._insert(connection, name, groups, password_hash=password_hash)
 

@@ -42,7 +42,7 @@ class AllocationService:
                 return found
         except NotFound:
             pass
-        hint = "List allocations with `iarnet allocations ls`."
+        hint = "List allocations with `iarnet providers allocations ls`."
         raise NotFound(f"Allocation {allocation_id!r} not found.", where=allocation_id, hint=hint)
 
     async def wait_while_pending(self, allocation_id: str, timeout_s: float) -> Task:
@@ -76,11 +76,13 @@ class AllocationService:
         )
         if lifecycle.get_terms(renewed).renew_until == until:
             await self.store.tasks.update(allocation_id, lambda current: lifecycle.clear_renewal(current, until))
-            id, hint = requested.attempts[-1].provider_id, "See `iarnet peers ls`, and try again."
+            id, hint = requested.attempts[-1].provider_id, "See `iarnet network peers ls`, and try again."
             raise ProviderUnavailable(f"Provider {id} has not confirmed the renewal.", where=id, hint=hint)
         if renewed.state != "running" or len(renewed.attempts) != len(requested.attempts):
             message = f"Allocation {allocation_id} ended or lost its capacity before it was renewed."
-            raise Conflict(message, where=allocation_id, hint=f"See `iarnet allocations show {allocation_id}`.")
+            raise Conflict(
+                message, where=allocation_id, hint=f"See `iarnet providers allocations show {allocation_id}`."
+            )
         return renewed
 
     async def check_member(
@@ -90,7 +92,9 @@ class AllocationService:
         allocation = await self.get(spec.allocation or "", frozenset({project}))
         if (status := lifecycle.derive_status(allocation, self.clock())) not in ("pending", "active"):
             message = f"Allocation {allocation.id} has ended as {status}."
-            raise Conflict(message, where="allocation", hint="Request one with `iarnet allocations create`.")
+            raise Conflict(
+                message, where="allocation", hint="Request one with `iarnet providers allocations create`."
+            )
         attempt = allocation.active_attempt
         state = next((each for each in states if attempt and each.info.id == attempt.provider_id), None)
         require_member_fit(spec, allocation, state, claim)

@@ -43,7 +43,7 @@ class GroupTurns:
             turn = self._turns.get(name)
             # Work that outranks the holder of the turn is ahead of all other members' too.
             allowed = head.rank if turn is not None and head.rank <= turn else None
-            reason = f"Waiting for its turn in group {name}. See `iarnet groups show {name}`."
+            reason = f"Waiting for its turn in group {name}. See `iarnet network groups show {name}`."
             reasons |= {task.id: reason for task in tasks if get_queue_rank(task) != allowed}
         return reasons
 

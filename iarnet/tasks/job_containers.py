@@ -155,7 +155,7 @@ async def find_job_target(store: Store, app_name: str, component_name: str) -> J
     app = await store.apps.get(app_name)
     if not is_app_active(app):
         raise Conflict(
-            f"Application {app.name} is not running.", where=app.name, hint=f"Run `iarnet start {app.name}`."
+            f"Application {app.name} is not running.", where=app.name, hint=f"Run `iarnet apps start {app.name}`."
         )
     revision = await store.revisions.get(app.name, app.revision)
     states = {state.info.id: state for state in await store.providers.list_states()}
@@ -234,7 +234,7 @@ async def _derive_target(
     (spec,) = build_instance_specs(
         revision, component.model_copy(update={"replicas": 1}), {}, owner, app.epoch, served
     )
-    hint = f"Give it an instance with `iarnet scale {app.name} {component.name}=1`."
+    hint = f"Give it an instance with `iarnet scale -a {app.name} {component.name}=1`."
     # Backups, moves and the firewall all go by an application's instances.
     if spec.volumes or spec.mounts:
         raise Conflict(f"{component.name} has volumes, but no instance.", where=component.name, hint=hint)

@@ -191,7 +191,7 @@ class TaskService:
         registrations = await self.store.providers.list_registrations() if spec.secrets else ()
         for variable, name in spec.secrets.items():
             stored = qualify_secret_name(project, name)
-            where, hint = f"secrets.{variable}", "Store a secret with `iarnet secrets set NAME`."
+            where, hint = f"secrets.{variable}", "Store a secret with `iarnet env secrets set NAME`."
             is_providers = any(stored in each.secrets.values() for each in registrations)
             if name.startswith("@") or is_reserved_secret(stored, TASK_APP) or is_providers:
                 raise InvalidInput(f"The secret {name!r} belongs to the node or an app.", where=where, hint=hint)

@@ -79,7 +79,7 @@ class PublishedPortChecker:
         if not provider.node_id or port.scheme == "udp" or await self._accepts_connections(port):
             return ""
         domain = (
-            "add a domain with `iarnet domains add`, which this node serves, or " if port.scheme == "http" else ""
+            "add a domain with `iarnet domains create`, which this node serves, or " if port.scheme == "http" else ""
         )
         return (
             f"{port.component}: this node cannot reach {port.url}; {provider.id} may be behind NAT or a firewall. "

@@ -71,13 +71,13 @@ def deploy_shop(node: NodeProcess, repositories: Path, base_url: str) -> None:
     """Deploy two revisions of the example shop, with variables and domains, and leave an import unfinished."""
     shop = example("shop", repositories)
     run_command(node, "deploy", f"{base_url}/shop")
-    run_command(node, "apps", "edit", "shop", "--description", "Storefront, order API and fulfillment worker")
+    run_command(node, "apps", "set", "shop", "--description", "Storefront, order API and fulfillment worker")
     shop.replace("api/main.py", 'title="Shop"', 'title="Shop", version="1.1.0"').commit("api: report the version")
     changes = ("--set", "web.replicas=2", "--set", "api.env.LOG_LEVEL=info", "--set", "web.env.CURRENCY=EUR")
     run_command(node, "deploy", "shop", *changes)
-    run_command(node, "domains", "add", "shop.acme.internal", "shop", "web")
-    run_command(node, "domains", "add", "api.acme.internal", "shop", "api")
-    run_command(node, "import", f"{base_url}/shop", "--name", "shop-staging")
+    run_command(node, "domains", "create", "-a", "shop", "shop.acme.internal", "web")
+    run_command(node, "domains", "create", "-a", "shop", "api.acme.internal", "api")
+    run_command(node, "apps", "import", f"{base_url}/shop", "--name", "shop-staging")
 
 
 def deploy_small_applications(node: NodeProcess, repositories: Path, base_url: str) -> None:
@@ -95,20 +95,20 @@ def deploy_small_applications(node: NodeProcess, repositories: Path, base_url: s
     )
     for name, description in (("handbook", "The team's handbook"), ("newsletter", "Sends the weekly digest")):
         run_command(node, "deploy", f"{base_url}/{name}")
-        run_command(node, "apps", "edit", name, "--description", description)
-    run_command(node, "env", "set", "handbook", "SEARCH_API_KEY=example-value", "--secret")
-    run_command(node, "stop", "newsletter")
+        run_command(node, "apps", "set", name, "--description", description)
+    run_command(node, "env", "set", "-a", "handbook", "SEARCH_API_KEY=example-value", "--sensitive")
+    run_command(node, "apps", "stop", "newsletter")
     assert node.cli("deploy", f"{base_url}/billing").code != 0
-    run_command(node, "apps", "edit", "billing", "--description", "Invoices and payment reminders")
+    run_command(node, "apps", "set", "billing", "--description", "Invoices and payment reminders")
 
 
 def add_peer(node: NodeProcess, peer: NodeProcess, repositories: Path, base_url: str) -> None:
     """Create a network of both nodes, and deploy an application on the peer."""
-    run_command(node, "network", "init")
+    run_command(node, "network", "create")
     peer.ok("network", "join", node.api("POST", "/api/v1/network/tokens", {}).raise_for_status().json()["token"])
     application(repositories / "reports", worker("renderer", placement=f"{{provider: {peer.name}}}"))
     run_command(node, "deploy", f"{base_url}/reports")
-    run_command(node, "apps", "edit", "reports", "--description", "Renders the nightly sales reports")
+    run_command(node, "apps", "set", "reports", "--description", "Renders the nightly sales reports")
 
 
 def submit_tasks(node: NodeProcess) -> None:

@@ -115,7 +115,7 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
 
     click(page, "Scale web")
     click(page, "More replicas of web")
-    confirm(page, node, app, "Scale", f"iarnet scale {app} web=2")
+    confirm(page, node, app, "Scale", f"iarnet scale -a {app} web=2")
     expect(instances).to_have_count(3)
     take_screenshots("app-overview", f"/ui/apps/{app}", wait_for_content)
 
@@ -130,12 +130,12 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
 
     before = node.containers(app)
     click(page, "Restart web")
-    confirm(page, node, app, "Restart", f"iarnet restart {app} web")
+    confirm(page, node, app, "Restart", f"iarnet apps restart {app} -c web")
     after = node.containers(app)
     assert (after["web"] == before["web"], after["ledger"] == before["ledger"]) == (False, True)
 
     click(page, "Stop")
-    confirm(page, node, app, "Stop", f"iarnet stop {app}")
+    confirm(page, node, app, "Stop", f"iarnet apps stop {app}")
     expect(page.get_by_text("No instances")).to_be_visible()
     open_tab(page, "Volumes")
     expect(page.get_by_role("row", name=f"{app}/ledger/data")).to_contain_text("Idle")
@@ -147,7 +147,7 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     click(page, "Delete")
     expect(page.get_by_text("No volumes")).to_be_visible()
     click(page, "Start")
-    confirm(page, node, app, "Start", f"iarnet start {app}")
+    confirm(page, node, app, "Start", f"iarnet apps start {app}")
     expect(page.get_by_role("row", name=f"{app}/ledger/data")).to_contain_text("In use")
 
     click(page, "More actions")
@@ -155,7 +155,7 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     page.get_by_label("Also delete the data").check()
     expect(page.get_by_role("button", name="Delete", exact=True)).to_be_disabled()
     page.get_by_label(f"Type {app} to confirm").fill(app)
-    confirm(page, node, app, "Delete", f"iarnet delete {app} --delete-data")
+    confirm(page, node, app, "Delete", f"iarnet apps rm {app} --delete-data")
     expect(page).to_have_url(re.compile("/ui/apps$"))
     expect(page.get_by_role("group", name=app, exact=True)).to_have_count(0)
     assert node.api("GET", f"/api/v1/volumes?app={app}").json()["volumes"] == []
@@ -175,9 +175,9 @@ def test_variables_and_secrets(node: NodeProcess, page: Page, tmp_path: Path, ta
         dialog.get_by_label("Value").fill(value)
         dialog.get_by_label("Store as a secret").set_checked(value == SECRET)
         dialog.get_by_label("Scope").select_option("web")
-        confirm(page, node, app, "Save", f"iarnet env set {app} {command} --component web")
+        confirm(page, node, app, "Save", f"iarnet env set -a {app} {command} --component web")
         expect(page.get_by_role("row", name=name)).to_contain_text("Applied")
-    assert {"MODE=a b", f"API_KEY={SECRET}"} <= set(node.ok("exec", app, "web", "env").out.splitlines())
+    assert {"MODE=a b", f"API_KEY={SECRET}"} <= set(node.ok("exec", "-a", app, "web", "env").out.splitlines())
     assert_accessible(page)
     take_screenshots("app-variables", f"/ui/apps/{app}/variables", wait_for_content)
     click(page, "Edit API_KEY")
@@ -192,7 +192,7 @@ def test_variables_and_secrets(node: NodeProcess, page: Page, tmp_path: Path, ta
         assert SECRET not in text
     open_tab(page, "Variables")
     click(page, "Remove MODE")
-    confirm(page, node, app, "Remove", f"iarnet env unset {app} MODE --component web")
+    confirm(page, node, app, "Remove", f"iarnet env rm -a {app} MODE --component web")
     expect(page.get_by_role("row", name="MODE")).to_have_count(0)
 
 
@@ -251,7 +251,7 @@ def test_bulk_actions_report_each_result(node: NodeProcess, page: Page, tmp_path
     expect(page).to_have_url(re.compile("status=running"))
     expect(page.get_by_role("group", name="batch-broken")).to_have_count(0)
     click(page.get_by_role("group", name="batch-mailer"), "Stop")
-    confirm(page, node, "batch-mailer", "Stop", "iarnet stop batch-mailer")
+    confirm(page, node, "batch-mailer", "Stop", "iarnet apps stop batch-mailer")
     expect(page.get_by_text("No applications match")).to_be_visible()
     click(page, "All statuses")
     expect(page.get_by_text("2 applications")).to_be_visible()

@@ -24,13 +24,13 @@ def test_add_edit_and_remove_an_autoscaler(
     click(dialog, "Save")
     expect(dialog).to_contain_text("needs a schedule, or a target")
     dialog.get_by_label("Memory (%)").fill("80")
-    command = "iarnet autoscale set elastic crunch --min=1 --max=3 --memory=80"
+    command = "iarnet apps autoscale set -a elastic crunch --min=1 --max=3 --memory=80"
     expect(dialog.locator("[data-command]")).to_have_attribute("data-command", command)
     assert_accessible(page)
     click(dialog, "Save")
     expect(table).to_contain_text("Active", timeout=60_000)
 
-    node.ok("autoscale", "set", "elastic", "crunch", "--schedule", "0 8 * * 1-5;10h;1;Asia/Shanghai")
+    node.ok("apps", "autoscale", "set", "-a", "elastic", "crunch", "--schedule", "0 8 * * 1-5;10h;1;Asia/Shanghai")
     expect(table).to_contain_text("Asia/Shanghai")
     click(table, "Edit the autoscaler of crunch")
     dialog.get_by_label("Maximum replicas").fill("5")

@@ -29,4 +29,4 @@ def test_client_that_reads_only_when_notified_sees_the_result(node: NodeProcess,
                 status = deployment["status"] if deployment else "running"
                 assert status in ("running", "succeeded")
     assert pushed == node.api("GET", f"/api/v1/apps/{APP}/events").json()["events"][: len(pushed)]
-    node.ok("delete", APP, "--yes")
+    node.ok("apps", "rm", APP, "--yes")

@@ -47,7 +47,7 @@ def save_changes(page: Page, message: str) -> None:
 
 
 def test_keyboard_browsing_keeps_markup_inert(node: NodeProcess, page: Page, tmp_path: Path) -> None:
-    node.ok("import", create_site(tmp_path / "code-markup").url)
+    node.ok("apps", "import", create_site(tmp_path / "code-markup").url)
     page.goto("/ui/apps/code-markup/code")
     page.get_by_role("tree").focus()
     for key in ("ArrowRight", "ArrowRight", "Enter"):
@@ -76,7 +76,7 @@ def test_keyboard_browsing_keeps_markup_inert(node: NodeProcess, page: Page, tmp
 
 @pytest.mark.slow
 def test_fast_typing_is_saved_in_order(node: NodeProcess, page: Page, tmp_path: Path) -> None:
-    node.ok("import", create_site(tmp_path / "code-typing").url)
+    node.ok("apps", "import", create_site(tmp_path / "code-typing").url)
     page.goto("/ui/apps/code-typing/code?path=Dockerfile")
     get_text(page).click()
     page.keyboard.press("Control+End")
@@ -84,14 +84,16 @@ def test_fast_typing_is_saved_in_order(node: NodeProcess, page: Page, tmp_path: 
     page.keyboard.type(typed)
     save_changes(page, "Add a comment")
     expect(page.get_by_label("Version")).to_contain_text("1 edit")
-    assert node.ok("code", "cat", "code-typing", "Dockerfile", "--at", "edits").out == DOCKERFILE + typed
+    assert (
+        node.ok("apps", "code", "show", "-a", "code-typing", "Dockerfile", "--at", "edits").out == DOCKERFILE + typed
+    )
 
 
 @pytest.mark.slow
 def test_actions_that_ignore_or_delete_edits_say_so(node: NodeProcess, page: Page, tmp_path: Path) -> None:
-    node.ok("import", create_site(tmp_path / "code-ignored").url)
+    node.ok("apps", "import", create_site(tmp_path / "code-ignored").url)
     (tmp_path / "note").write_text("note\n")
-    node.ok("code", "save", "code-ignored", f"note.txt={tmp_path / 'note'}", "--message", "Add a note")
+    node.ok("apps", "code", "save", "-a", "code-ignored", f"note.txt={tmp_path / 'note'}", "--message", "Add a note")
     page.goto("/ui/apps/code-ignored")
     page.get_by_role("button", name="Deploy", exact=True).first.click()
     expect(page.get_by_role("dialog")).to_contain_text("does not deploy your latest saved edits")
@@ -148,7 +150,7 @@ def test_unsaved_changes_survive_navigation_and_a_conflict(
     node: NodeProcess, page: Page, browser_errors: BrowserErrors, tmp_path: Path
 ) -> None:
     browser_errors.allow_status(409, "/edits")
-    node.ok("import", create_site(tmp_path / "code-conflict").url)
+    node.ok("apps", "import", create_site(tmp_path / "code-conflict").url)
     page.goto("/ui/apps/code-conflict/code?path=Dockerfile")
     append_text(page, "# mine")
     page.get_by_role("link", name="Applications").first.click()
@@ -159,7 +161,7 @@ def test_unsaved_changes_survive_navigation_and_a_conflict(
     assert asked.value.type == "beforeunload"
 
     (tmp_path / "theirs").write_text("theirs\n")
-    node.ok("code", "save", "code-conflict", f"theirs.txt={tmp_path / 'theirs'}", "--message", "Theirs")
+    node.ok("apps", "code", "save", "-a", "code-conflict", f"theirs.txt={tmp_path / 'theirs'}", "--message", "Theirs")
     save_changes(page, "Mine")
     expect(page.get_by_role("dialog")).to_contain_text("Conflict")
     page.get_by_role("button", name="Cancel").click()
@@ -167,7 +169,10 @@ def test_unsaved_changes_survive_navigation_and_a_conflict(
     expect(get_file(page, "theirs.txt")).to_be_visible()
     save_changes(page, "Mine")
     expect(page.get_by_label("Version")).to_contain_text("2 edits")
-    assert node.ok("code", "cat", "code-conflict", "Dockerfile", "--at", "edits").out == f"{DOCKERFILE}# mine"
+    assert (
+        node.ok("apps", "code", "show", "-a", "code-conflict", "Dockerfile", "--at", "edits").out
+        == f"{DOCKERFILE}# mine"
+    )
 
 
 @pytest.mark.slow
@@ -176,7 +181,7 @@ def test_a_huge_tree_is_bounded_and_searchable(node: NodeProcess, page: Page, tm
     for number in range(20_100):
         (upstream.path / f"z{number:05}").touch()
     upstream.commit()
-    node.ok("import", upstream.url)
+    node.ok("apps", "import", upstream.url)
     page.goto("/ui/apps/code-huge/code")
     expect(page.get_by_text("20,000 of 20,104 files")).to_be_visible()
     page.get_by_role("tree").press("End")
@@ -197,11 +202,11 @@ def test_highlighted_code_is_accessible_in_the_dark_and_in_chinese(
     query: str,
 ) -> None:
     upstream = example("shop", tmp_path)
-    node.ok("import", upstream.url, "--name", app)
+    node.ok("apps", "import", upstream.url, "--name", app)
     upstream.replace("api/main.py", "import json\n", "import json\nimport logging\n")
     upstream.replace("api/main.py", "shop's", "store's")
     edit = f"api/main.py={upstream.path / 'api/main.py'}"
-    node.ok("code", "save", app, edit, "--delete", "README.md", "--message", "Rename the shop")
+    node.ok("apps", "code", "save", "-a", app, edit, "--remove-file", "README.md", "--message", "Rename the shop")
     path = f"/ui/apps/{app}/code?{query}&path=api/main.py"
     page = open_page(path, theme="dark", language="zh")
     wait_for_highlighting(page)

@@ -57,4 +57,4 @@ def test_pages_open_while_containers_start(
                 break
     assert run.result()["status"] == "succeeded"
     page.close()
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")

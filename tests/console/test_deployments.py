@@ -170,7 +170,7 @@ def test_running_deployment_is_cancelled(page: Page, node: NodeProcess, tmp_path
 def test_written_files_are_confirmed_and_kept_in_a_volume(page: Page, node: NodeProcess, tmp_path: Path) -> None:
     app = "runs-files"
     node.ok("deploy", application(tmp_path / "files", worker("main")).url, "--name", app)
-    node.ok("exec", app, "main", "--", "sh", "-c", "mkdir /scans; truncate -s 101M /scans/a")
+    node.ok("exec", "-a", app, "main", "--", "sh", "-c", "mkdir /scans; truncate -s 101M /scans/a")
     page.goto(f"/ui/apps/{app}/deployments/{node.api('POST', f'/api/v1/apps/{app}/restart').json()['run_id']}")
     page.get_by_role("button", name="Keep the containers and continue").click()
     expect(page.get_by_role("row").filter(has_text="/scans")).to_contain_text("In a stopped container")
@@ -181,4 +181,4 @@ def test_written_files_are_confirmed_and_kept_in_a_volume(page: Page, node: Node
     page.get_by_role("button", name="Keep in a volume").click()
     page.get_by_role("button", name="Keep in a volume").click()
     expect_status(page, 4, "Succeeded")
-    assert node.ok("exec", app, "main", "--", "ls", "/scans").out.split() == ["a"]
+    assert node.ok("exec", "-a", app, "main", "--", "ls", "/scans").out.split() == ["a"]

@@ -26,7 +26,7 @@ def test_a_preview_is_created_promoted_and_deleted(
     node: NodeProcess, page: Page, inspect: Inspect, tmp_path: Path
 ) -> None:
     source = application(tmp_path / "staged", server(stop_grace_period="1s"))
-    node.ok("import", source.url, "--name", "staged")
+    node.ok("apps", "import", source.url, "--name", "staged")
     values = {"web.env.TITLE": "Shop", "web.env.DB_URL": "production"}
     node.api("PATCH", "/api/v1/apps/staged/settings", {"values": values}).raise_for_status()
     page.goto("/ui/apps/staged/environments")
@@ -47,7 +47,7 @@ def test_a_preview_is_created_promoted_and_deleted(
     dialog.get_by_label("Inherited variables").fill("TITLE")
     dialog.get_by_label("Databases").select_option("empty")
     submit("Save")
-    policy = node.ok("--json", "previews", "configure", "staged").json
+    policy = node.ok("--json", "environments", "preview-policy", "set", "staged").json
     assert (policy["inherit_from"], policy["databases"]) == ("staged-test", "empty")
 
     page.get_by_role("button", name="New preview").click()

@@ -56,9 +56,9 @@ def test_ui_and_cli_work_only_through_the_node(topology: Topology, browser: Brow
 
         context.set_default_timeout(TIMEOUT_MS)
         page = context.new_page()
-        page.goto(api.ok("temporal", "ui").out.strip())
+        page.goto(api.ok("node", "temporal", "ui").out.strip())
         start_workflow(page, "AnalyzeApp", "analyze.absent.1", {"app": "absent"})
-        page.goto(api.ok("temporal", "ui", "analyze.absent.1").out.strip())
+        page.goto(api.ok("node", "temporal", "ui", "analyze.absent.1").out.strip())
         expect(page.get_by_role("textbox", name="Input")).to_contain_text('"app": "absent"')
         (record,) = api.api("GET", "/api/v1/audit?action=workflow").json()["records"]
         assert (record["actor"], record["target"]) == ("local-admin", "analyze.absent.1")

@@ -192,7 +192,9 @@ def test_pool_is_created_edited_and_deleted(node: NodeProcess, page: Page, inspe
     page.get_by_label("(this node)").uncheck()
     page.get_by_role("checkbox", name="local-docker").check()
     command = read_command(page.get_by_role("dialog"))
-    assert shlex.join(command).startswith(f"pools edit training --provider local-docker --remove {node.name} ")
+    assert shlex.join(command).startswith(
+        f"providers pools set training --provider local-docker --remove-member {node.name} "
+    )
     confirm(page, "Edit training", "Save")
     expect(find_region(page, "Pool training")).to_contain_text("Machines for training")
     stored = node.api("GET", "/api/v1/pools/training").json()
@@ -330,8 +332,8 @@ def test_group_is_created_joined_and_left(
 ) -> None:
     page = open_page("/ui/scheduling/groups")
     expect(page.get_by_text("Create or join a network to form groups")).to_be_visible()
-    node.ok("network", "init")
-    second.ok("network", "join", node.ok("--json", "network", "token").json["token"], "--timeout", "60s")
+    node.ok("network", "create")
+    second.ok("network", "join", node.ok("--json", "network", "tokens", "create").json["token"], "--timeout", "60s")
     page.get_by_role("button", name="Create group").first.click()
     page.get_by_label("Name", exact=True).fill("lab")
     page.get_by_label("Member limit").fill("2")

@@ -173,4 +173,4 @@ def test_url_becomes_a_running_shop(
     path = "/ui/apps/web-shop/orchestration"
     take_screenshots("orchestration", path, lambda p, _: p.locator("[data-component=api]").click())
     page.close()  # it would request the deleted application
-    node.ok("delete", "web-shop", "--yes", "--delete-data")
+    node.ok("apps", "rm", "web-shop", "--yes", "--delete-data")

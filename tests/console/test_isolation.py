@@ -30,7 +30,7 @@ class Tabs:
 def hostile_url(node: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     node.ok("deploy", busybox.application(tmp_path_factory.mktemp("apps") / APP, busybox.server()).url)
     yield f"http://{urlsplit(node.url).hostname}:{urlsplit(node.address(APP)).port}/"
-    node.ok("delete", APP, "--yes")
+    node.ok("apps", "rm", APP, "--yes")
 
 
 @pytest.fixture

@@ -39,4 +39,4 @@ def test_job_is_paused_resumed_and_run(node: NodeProcess, page: Page, inspect: I
     expect(page.get_by_text("one more day")).to_be_visible()
     expect(page.get_by_role("link", name="Run again")).to_have_count(0)
     page.close()  # the run is deleted with its application
-    node.ok("delete", "almanac", "--yes")
+    node.ok("apps", "rm", "almanac", "--yes")

@@ -27,7 +27,7 @@ def source_url(tmp_path_factory: pytest.TempPathFactory) -> str:
 def deployed(node: NodeProcess, source_url: str) -> Iterator[NodeProcess]:
     node.ok("deploy", source_url, "--name", APP)
     yield node
-    node.ok("delete", APP, "--yes")
+    node.ok("apps", "rm", APP, "--yes")
 
 
 def run_script(node: NodeProcess, component: str, script: str, instance: str | None = None) -> None:
@@ -98,7 +98,7 @@ def test_lines_are_filtered_and_searched(
 def test_lines_of_former_instances_are_shown(page: Page, deployed: NodeProcess) -> None:
     [former] = (name for name in deployed.instances(APP) if "-mail-" in name)
     run_script(deployed, "mail", f"echo 'before the restart' > {STDOUT}")
-    deployed.ok("restart", APP, "mail")
+    deployed.ok("apps", "restart", APP, "-c", "mail")
     run_script(deployed, "mail", f"echo 'after the restart' > {STDOUT}")
     page.goto(f"/ui/apps/{APP}/logs?component=mail")
     page.get_by_label("Period").select_option("15m")

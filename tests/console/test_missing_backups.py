@@ -32,7 +32,7 @@ def test_data_is_reported_until_the_remedy_is_applied(node: NodeProcess, page: P
     source = application(tmp_path / "diary", worker("web", volumes="{pages: /pages}", stop_grace_period="0s"))
     node.ok("resources", "create", "redis", "drafts")
     node.ok("deploy", source.url, "--name", "diary")
-    node.ok("resources", "bind", "drafts", "diary")
+    node.ok("resources", "bind", "-a", "diary", "drafts")
     assert [*list_missing()] == ["diary", "drafts"]
     page.goto("/ui/apps/diary")
     expect(page.get_by_text("Volumes without a backup: web/pages")).to_be_visible()
@@ -43,20 +43,20 @@ def test_data_is_reported_until_the_remedy_is_applied(node: NodeProcess, page: P
     expect(warning).to_be_hidden(timeout=WAIT_MS)
     page.goto("about:blank")
 
-    node.ok("stop", "diary")
+    node.ok("apps", "stop", "diary")
     assert list_missing() == {"diary": ["web/pages"]}
     for command in re.findall(r"`iarnet\s(backups[^`]+)`", node.ok("status", "diary").out):
         node.ok(*command.split())
     assert list_missing() == {}
-    assert "diary" in node.ok("backups", "schedules").out
+    assert "diary" in node.ok("backups", "schedules", "ls").out
 
-    node.ok("delete", "diary", "--yes", "--delete-data")
+    node.ok("apps", "rm", "diary", "--yes", "--delete-data")
     node.ok("deploy", source.url, "--name", "diary")
     assert list_missing() == {"diary": ["web/pages"]}, "the backup is that of another application"
 
 
 def test_the_nodes_backup_is_scheduled(node: NodeProcess, page: Page, tmp_path: Path) -> None:
-    node.ok("backups", "targets", "add", "nas", str(tmp_path / "nas"))
+    node.ok("backups", "targets", "create", "nas", str(tmp_path / "nas"))
     page.goto("/ui/backups/targets")
     page.get_by_role("button", name="Back up the node to nas").click()
     dialog = page.get_by_role("dialog")

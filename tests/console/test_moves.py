@@ -35,7 +35,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
         engine.start()
         engine.wait_until_up()
         with run_node(tmp_path_factory.mktemp("node"), docker_url, IARNET_GATEWAY__ENABLED="false") as made:
-            made.ok("providers", "add", "rack", engine.url)
+            made.ok("providers", "create", "rack", engine.url)
             yield made
 
 
@@ -45,12 +45,12 @@ def deploy_store(node: NodeProcess, directory: Path, name: str, **options: str) 
     node.ok("providers", "cordon", "rack")
     node.ok("deploy", source.url, "--name", name)
     node.ok("providers", "uncordon", "rack")
-    node.ok("exec", name, "store", "--", "sh", "-c", "echo kept > /data/file")
+    node.ok("exec", "-a", name, "store", "--", "sh", "-c", "echo kept > /data/file")
 
 
 def locate_data(node: NodeProcess, app: str) -> tuple[str, list[str]]:
     """Return the provider that runs an application, and those that have its volume."""
-    assert node.ok("exec", app, "store", "--", "cat", "/data/file").out == "kept\n"
+    assert node.ok("exec", "-a", app, "store", "--", "cat", "/data/file").out == "kept\n"
     (instance,) = node.api("GET", f"/api/v1/apps/{app}/instances").json()["instances"]
     volumes = node.ok("--json", "volumes", "ls", app).json["volumes"]
     return instance["provider_id"], sorted(volume["provider_id"] for volume in volumes)
@@ -69,7 +69,7 @@ def test_move_is_followed_and_canceled(node: NodeProcess, page: Page, inspect: I
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Target provider").select_option("rack")
     expect(dialog).to_contain_text("Moves store from local-docker to rack.Volumes: store/data.")
-    assert read_command(dialog) == ["move", "stayer", "store", "--to", "rack"]
+    assert read_command(dialog) == ["apps", "move", "-a", "stayer", "store", "--to", "rack"]
     assert_accessible(page)
     confirm(page, "Move components", "Move")
 
@@ -82,7 +82,7 @@ def test_move_is_followed_and_canceled(node: NodeProcess, page: Page, inspect: I
         engine.kill(container)
     expect_status(move, "cancelled")
     assert locate_data(node, "stayer") == ("local-docker", ["local-docker"])
-    node.ok("delete", "stayer", "--yes")
+    node.ok("apps", "rm", "stayer", "--yes")
 
 
 def test_drain_is_followed_again_and_canceled(node: NodeProcess, page: Page, tmp_path: Path) -> None:
@@ -111,7 +111,7 @@ def test_drain_is_followed_again_and_canceled(node: NodeProcess, page: Page, tmp
     expect(dialog).to_contain_text("local-docker is cordoned, but still has later")
     assert [locate_data(node, app)[0] for app in ("earlier", "later")] == ["rack", "local-docker"]
     for app in ("earlier", "later"):
-        node.ok("delete", app, "--yes", "--delete-data")
+        node.ok("apps", "rm", app, "--yes", "--delete-data")
     node.ok("providers", "uncordon", "local-docker")
 
 

@@ -70,8 +70,8 @@ def save_recovery_key(page: Page) -> list[str]:
 def test_recovery_key_is_replaced_and_the_ca_is_rotated(
     first: NodeProcess, second: NodeProcess, open_page: Callable[..., Page]
 ) -> None:
-    first.ok("network", "init")
-    second.ok("network", "join", first.ok("--json", "network", "token", "--admin").json["token"])
+    first.ok("network", "create")
+    second.ok("network", "join", first.ok("--json", "network", "tokens", "create", "--admin").json["token"])
     page = open_page("/ui/network?dialog=recovery", node=first)
     confirm(page, "Replace recovery key")
     key, command = save_recovery_key(page)
@@ -87,7 +87,7 @@ def test_recovery_key_is_replaced_and_the_ca_is_rotated(
 
     expect(page.get_by_role("list", name="Node events")).to_contain_text("Switched to the new CA")
     until(lambda: not first.api("GET", "/api/v1/network").json()["pending_rotation"], "both nodes have switched")
-    second.ok("network", "token")
+    second.ok("network", "tokens", "create")
 
 
 def test_member_appears_and_fails_without_a_reload(
@@ -162,7 +162,7 @@ def test_peer_is_added_by_address_and_removed(
 ) -> None:
     browser_errors.allow_status(503, "/api/v1/peers")
     markup = "<img src=x onerror=alert(1)>"
-    second.ok("providers", "add", "spare", second.docker_url, "--title", markup)
+    second.ok("providers", "create", "spare", second.docker_url, "--title", markup)
     page = open_page("/ui/network?dialog=add", node=first)
     page.get_by_label("Address").fill(find_free_address())
     confirm(page, "Add peer")

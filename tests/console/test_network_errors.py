@@ -25,7 +25,7 @@ def deployed(node: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Ite
     source = application(tmp_path_factory.mktemp(APP) / "source", worker("main", "sh -c 'echo ready; sleep 100000'"))
     node.ok("deploy", source.url, "--name", APP)
     yield node
-    node.ok("delete", APP, "--yes")
+    node.ok("apps", "rm", APP, "--yes")
 
 
 def abort_first_requests(page: Page, pattern: str) -> set[str]:

@@ -68,7 +68,10 @@ def test_dragged_changes_are_validated_applied_and_exported(
     until(lambda: node.api("GET", "/api/v1/apps/drawn").json()["revision"] == 2, "the change is deployed", 200)
     until(lambda: set(node.containers("drawn")) == {"web", "mailer", "api", "redis"}, "the old component is removed")
     script = 'wget -qO- "$API_URL" && echo "$REDIS_URL"'
-    assert node.ok("exec", "drawn", "web", "--", "sh", "-c", script).out.split() == ["ok", "redis://redis:6379/0"]
+    assert node.ok("exec", "-a", "drawn", "web", "--", "sh", "-c", script).out.split() == [
+        "ok",
+        "redis://redis:6379/0",
+    ]
 
     page.goto("/ui/apps/drawn/orchestration")
     expect(page.get_by_text("No pending changes")).to_be_visible()
@@ -77,7 +80,7 @@ def test_dragged_changes_are_validated_applied_and_exported(
         press(page, "Download")
     assert_accessible(page)
     content = download.value.path().read_text()
-    assert content == node.ok("export", "drawn").out
+    assert content == node.ok("apps", "export", "drawn").out
     source.write(download.value.suggested_filename, content).commit()
     analysis = node.ok("analyze", source.url, "--json").json
     assert {c["id"] for c in analysis["components"]} == {"web", "mailer", "api", "redis"}
@@ -92,7 +95,7 @@ def test_dragged_changes_are_validated_applied_and_exported(
 
 
 def test_graph_is_edited_with_the_keyboard(page: Page, node: NodeProcess, tmp_path: Path) -> None:
-    node.ok("import", application(tmp_path / "typed", server()).url)
+    node.ok("apps", "import", application(tmp_path / "typed", server()).url)
     page.goto("/ui/apps/typed/orchestration")
     page.get_by_role("button", name="Add PostgreSQL").press("Enter")
     expect(page.get_by_role("group", name="postgres", exact=True)).to_be_visible()

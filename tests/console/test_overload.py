@@ -25,4 +25,4 @@ def test_application_page_says_why_the_node_is_slow(page: Page, node: NodeProces
         expect(notice).to_be_visible(timeout=120_000)
     expect(notice).to_be_hidden(timeout=120_000)
     page.goto("/ui/apps")
-    node.ok("delete", "starved", "--yes")
+    node.ok("apps", "rm", "starved", "--yes")

@@ -111,7 +111,7 @@ def test_engine_is_tested_added_edited_and_deleted(
         expect(dialog).to_have_count(0)
         expect(find_row(page, "rack-2")).to_have_count(0)
         expect(find_row(page, "local-docker")).to_be_visible()
-        assert "provider-rack-2" not in node.ok("secrets", "ls").out
+        assert "provider-rack-2" not in node.ok("env", "secrets", "ls").out
 
 
 @pytest.mark.slow
@@ -135,7 +135,7 @@ def test_details_show_what_runs_there(
 
     proxy = SocketProxy(docker_url.removeprefix("unix://"), tmp_path_factory.mktemp("s") / "d.sock")
     proxy.restore()
-    own_node.ok("providers", "add", "lab", proxy.url, "--title", "Lab server", "--location", "Room 4")
+    own_node.ok("providers", "create", "lab", proxy.url, "--title", "Lab server", "--location", "Room 4")
     proxy.cut()
     assert own_node.cli("providers", "refresh", "lab").code == 1
     page.keyboard.press("Escape")

@@ -11,7 +11,7 @@ from tests.support.webhooks import build_push
 
 
 def test_enable_a_webhook_and_see_its_deliveries(page: Page, node: NodeProcess, tmp_path: Path) -> None:
-    node.ok("import", application(tmp_path / "app", worker("idle")).url, "--name", "pushed", "--ref", "main")
+    node.ok("apps", "import", application(tmp_path / "app", worker("idle")).url, "--name", "pushed", "--ref", "main")
     page.goto("/ui/apps/pushed")
     page.get_by_role("button", name="Configure", exact=True).click()
     page.get_by_role("button", name="Save", exact=True).click()

@@ -47,7 +47,7 @@ def test_database_is_created_bound_rotated_and_deleted(
     node: NodeProcess, page: Page, browser_errors: BrowserErrors, inspect: Inspect, tmp_path: Path
 ) -> None:
     def read_password() -> str:
-        return node.ok("exec", "reader", "job", "--", "sh", "-c", "echo $DB_PGPASSWORD").out.strip()
+        return node.ok("exec", "-a", "reader", "job", "--", "sh", "-c", "echo $DB_PGPASSWORD").out.strip()
 
     browser_errors.allow_status(400, "/api/v1/resources")
     source = application(tmp_path / "reader", worker("job", stop_grace_period="1s"))
@@ -72,7 +72,7 @@ def test_database_is_created_bound_rotated_and_deleted(
     click(page, "Change settings")
     expect(dialog.get_by_label("database", exact=True)).to_be_disabled()
     dialog.get_by_label("memory", exact=True).fill("300Mi")
-    assert read_command(dialog) == ["resources", "update", "orders", "--set", "memory=300Mi"]
+    assert read_command(dialog) == ["resources", "set", "orders", "--set", "memory=300Mi"]
     confirm(page, "Settings of orders", "Apply")
     expect_outcome(page, "Updated orders")
     expect(page.get_by_role("definition").filter(has_text="300Mi")).to_be_visible()
@@ -81,7 +81,7 @@ def test_database_is_created_bound_rotated_and_deleted(
     dialog.get_by_label("Application").select_option("reader")
     dialog.get_by_label("Variable prefix").fill("DB_")
     expect(dialog).to_contain_text("DB_DATABASE_URL")
-    assert read_command(dialog) == ["resources", "bind", "orders", "reader", "--prefix", "DB_"]
+    assert read_command(dialog) == ["resources", "bind", "-a", "reader", "orders", "--prefix", "DB_"]
     confirm(page, "Bind orders", "Bind")
     expect_outcome(page, "Bound orders to reader")
     expect(find_row(page, "reader")).to_contain_text("Active")
@@ -239,7 +239,7 @@ def test_targets_and_schedules_are_managed(
     dialog.get_by_label("Key of existing backups").fill("a-known-key")
     confirm(page, "Add target", "Add target")
     assert node.ok("backups", "targets", "key", "disk").out.strip() == "a-known-key"
-    assert "disk/key" not in node.ok("secrets", "ls").out
+    assert "disk/key" not in node.ok("env", "secrets", "ls").out
     click(page, "Remove disk")
     confirm(page, "Remove the target disk?", "Remove")
     expect(page.locator("[data-target=disk]")).to_have_count(0)
@@ -256,7 +256,7 @@ def test_external_store_is_registered_without_showing_its_password(
         dialog = page.get_by_role("dialog")
         dialog.get_by_label("名称").fill("vectors")
         dialog.get_by_label("URL").fill(f"http://ada:hunter2@127.0.0.1:{backend.port}")
-        assert read_command(dialog) == ["resources", "register", "vectors", "-"]
+        assert read_command(dialog) == ["resources", "import", "vectors", "-"]
         confirm(page, "注册现有的数据库或存储", "注册")
         page.get_by_role("link", name="vectors").click()
         expect_state(page, "ready")
@@ -339,7 +339,7 @@ def test_each_role_is_offered_only_its_actions(own_node: NodeProcess, open_page:
     node.ok("--project", "vision", "resources", "create", "redis", "sessions")
     backup = node.ok("--json", "backups", "create", "sessions").json["id"]
     with run_backend() as backend:
-        node.ok("--project", "vision", "services", "register", "model", backend.url)
+        node.ok("--project", "vision", "services", "create", "model", backend.url)
         additions = (
             set(),
             {"Change settings", "Bind to an application", "Back up now", "Verify"}

@@ -27,7 +27,7 @@ def test_rollout_is_promoted_and_switched_back(
     inspect(page, "rollouts", "[data-rollout]")
 
     click(rollout, "Promote")
-    assert read_command(page.get_by_role("dialog")) == ["rollout", "promote", "hues", "hues.2"]
+    assert read_command(page.get_by_role("dialog")) == ["deployments", "rollouts", "promote", "-a", "hues", "hues.2"]
     confirm(page, "Promote r2 of hues?", "Promote")
     expect(rollout.get_by_role("row", name="r2 (new)")).to_contain_text("100%")
 
@@ -35,4 +35,4 @@ def test_rollout_is_promoted_and_switched_back(
     confirm(page, "Roll back to r1 of hues?", "Roll back")
     expect(rollout.locator("[data-status=rolled-back]")).to_be_visible(timeout=WAIT_MS)
     assert [*node.instances("hues")] == ["iarnet-hues-web-r1-0"]
-    node.ok("delete", "hues", "--yes")
+    node.ok("apps", "rm", "hues", "--yes")

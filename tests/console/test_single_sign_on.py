@@ -67,7 +67,7 @@ def test_user_signs_in_and_gets_the_roles_of_its_group(
 
     browser_errors.allow_status(401)
     browser_errors.allow_disconnection()
-    node.ok("users", "disable", "oidc:ada")
+    node.ok("admin", "users", "disable", "oidc:ada")
     expect(page.get_by_text("Your session has ended.")).to_be_visible()
     log = node.log.read_text(errors="replace")
     assert [each for each in (tokens["access_token"], tokens["refresh_token"], CLIENT_SECRET) if each in log] == []
@@ -106,6 +106,6 @@ def test_cli_signs_in_through_the_browser(
         finally:
             login.kill()
     shown = subprocess.run(
-        [*iarnet, "whoami", "--json"], env=environment, capture_output=True, timeout=120, check=True
+        [*iarnet, "context", "show", "--json"], env=environment, capture_output=True, timeout=120, check=True
     )
     assert json.loads(shown.stdout)["name"] == "oidc:bob"

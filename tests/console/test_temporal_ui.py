@@ -50,7 +50,7 @@ def test_log_of_a_failed_deployment_has_a_command_instead_of_a_key(
     url = repository(tmp_path / "broken", iarnet_DOT_yaml=FAILING).url
     logged = node.cli("deploy", url).err
     assert "iarnet_temporal_" not in logged + node.log.read_text()
-    (command,) = re.findall(r"`iarnet (temporal ui .*)`", logged)
+    (command,) = re.findall(r"`iarnet (node temporal ui .*)`", logged)
     opened = tmp_path / "opened.html"
     run_in_terminal(node, *command.split(), HOME=str(tmp_path), BROWSER=f"curl --silent --output {opened} %s")
     page.goto(opened.as_uri(), wait_until="commit")
@@ -104,10 +104,10 @@ def test_new_link_replaces_a_key_that_has_ended(node: NodeProcess, page: Page) -
     bookmark = page.url
     page.goto("about:blank")
     add_user_over_http(node.url, node.token, "successor", "administrator", None)
-    node.ok("users", "disable", "bob")
+    node.ok("admin", "users", "disable", "bob")
     for url in (bookmark, old_link):
         page.goto(url)
-        expect(page.get_by_text("run `iarnet temporal ui`")).to_be_visible()
+        expect(page.get_by_text("run `iarnet node temporal ui`")).to_be_visible()
     page.goto(create_link(node, node.token))
     expect(page.get_by_role("link", name="change.site").first).to_be_visible()
 

@@ -86,7 +86,9 @@ def test_measures_a_running_application_and_operates_it(
     expect(cells.nth(4)).to_have_text("1")
     expect(cells.nth(1)).to_have_text("Running")
     assert re.search(r"jobs +worker +running +1/1 +\w+s +1 +local", node.ok("status", APP).out)
-    assert re.search(r"web-r1-0 +local-docker +running +\w+s +0 +\d+m +[\d.]+ [KM]iB", node.ok("usage", APP).out)
+    assert re.search(
+        r"web-r1-0 +local-docker +running +\w+s +0 +\d+m +[\d.]+ [KM]iB", node.ok("apps", "metrics", APP).out
+    )
 
     page.go_back()
     expect(row).to_contain_text("1 restart")

@@ -83,7 +83,7 @@ def test_failed_deployment(node: NodeProcess, page: Page, tmp_path: Path) -> Non
     expect(page.get_by_text("ledger: deploy iarnet-shop-ledger").first).to_be_visible()
     expect(page.locator("body")).not_to_contain_text(re.compile(r"Encoded failure|\.py\W+line \d"))
     assert "iarnet_temporal_" not in page.url
-    written = node.ok("exec", "shop", "ledger", "cat", "/data/entries").out.split()
+    written = node.ok("exec", "-a", "shop", "ledger", "cat", "/data/entries").out.split()
     ledger = node.containers("shop")["ledger"]
 
     with serve_rates(host, port, tmp_path / "rates"):
@@ -108,7 +108,7 @@ def test_failed_deployment(node: NodeProcess, page: Page, tmp_path: Path) -> Non
     runs = laptop.temporal("workflow", "list", "--query", "WorkflowType = 'DeployApp'", "-o", "json").json
     assert len(runs) == 4
     for run in runs:
-        node.ok("replay", run["execution"]["workflowId"], "--run-id", run["execution"]["runId"])
+        node.ok("deployments", "replay", run["execution"]["workflowId"], "--run-id", run["execution"]["runId"])
 
 
 def press_reset(page: Page) -> None:

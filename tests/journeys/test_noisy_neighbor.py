@@ -42,7 +42,7 @@ def test_noisy_neighbor(node: ClusterNode, tmp_path: Path) -> None:
     options = {"resources": "{memory: 128Mi, storage: 8Mi}", "volumes": "{data: /data}"}
     shop = application(tmp_path / "shop", server("web", quote_script(LEDGER), **options))
     node.ok("deploy", shop.url)
-    node.ok("projects", "create", "lab")
+    node.ok("admin", "projects", "create", "lab")
     assert "200Mi of memory" in node.cli("--json", "doctor").out
 
     def fail_build(name: str, step: str) -> str:
@@ -63,8 +63,8 @@ def test_noisy_neighbor(node: ClusterNode, tmp_path: Path) -> None:
     until(lambda: not node.list_containers("filler"), "the writer is stopped", 120)
     assert shutil.disk_usage(node.data).free > 2 * GIB
     status = " ".join(node.ok("status", "filler").out.split())
-    assert re.search("degraded.*filling the disk.*request is 8Mi.*iarnet restart filler", status), status
-    assert "storage-stopped" in node.ok("--json", "events", "filler").out
+    assert re.search("degraded.*filling the disk.*request is 8Mi.*iarnet apps restart filler", status), status
+    assert "storage-stopped" in node.ok("--json", "apps", "events", "filler").out
     (container,) = node.containers("filler")["writer"]
 
     # The shop is above its request on a disk that is nearly full, but hardly grows. It only gets an alert.
@@ -76,10 +76,10 @@ def test_noisy_neighbor(node: ClusterNode, tmp_path: Path) -> None:
 
     # Neither healing nor the node's restart has started the writer. Its owner does, and finds all of its data.
     assert node.list_containers("filler") == []
-    refusal = node.cli("restart", "filler")
+    refusal = node.cli("apps", "restart", "filler")
     assert "--keep-containers" in refusal.out + refusal.err
     node.ok("retry", "filler", "--keep-containers")
-    assert node.ok("exec", "filler", "writer", "cat", "/data/note").out == "volume\n"
+    assert node.ok("exec", "-a", "filler", "writer", "cat", "/data/note").out == "volume\n"
     node.engine.docker("cp", f"{container}:/results/note", str(tmp_path))
     assert (tmp_path / "note").read_text() == "layer\n"
     assert node.ok("--json", "status", "filler").json["status"] == "running"

@@ -100,12 +100,12 @@ def test_server_is_gone(tmp_path: Path) -> None:
             sql_DOT_sh=SQL,
         )
         old.ok("resources", "create", "postgres", "main", "--set", "version=15")
-        old.ok("import", source.url)
-        old.ok("env", "set", "shop", "--secret", "--component", "web", f"PAYMENT_KEY={PAYMENT_KEY}")
+        old.ok("apps", "import", source.url)
+        old.ok("env", "set", "-a", "shop", "--sensitive", "--component", "web", f"PAYMENT_KEY={PAYMENT_KEY}")
         old.ok("analyze", "shop")
-        old.ok("resources", "bind", "main", "shop", "--component", "orders")
+        old.ok("resources", "bind", "-a", "shop", "main", "--component", "orders")
         old.ok("deploy", "shop")
-        old.ok("domains", "add", DOMAIN["Host"], "shop", "web", "--http-only")
+        old.ok("domains", "create", "-a", "shop", DOMAIN["Host"], "web", "--http-only")
         add_target(old, s3)
         key = old.ok("backups", "targets", "key", "offsite").out.strip()
 
@@ -113,7 +113,7 @@ def test_server_is_gone(tmp_path: Path) -> None:
         with write_records(old) as acknowledged:
             until(lambda: len(acknowledged) >= 10, "the shop takes orders")
             due = datetime.now(UTC) + timedelta(seconds=75)
-            old.ok("backups", "schedule", "shop", "--at", f"{due:%H:%M}", "--target", "offsite")
+            old.ok("backups", "schedules", "set", "shop", "--at", f"{due:%H:%M}", "--target", "offsite")
             (backup,) = until(lambda: [b for b in list_backups(old) if b["finished_at"]], "the backup ends", 400)
             assert (backup["cause"], backup["status"]) == ("schedule", "succeeded"), backup
             old.kill_host()
@@ -135,9 +135,9 @@ def test_server_is_gone(tmp_path: Path) -> None:
         assert (records["integrity"], records["key"]) == ("ok", PAYMENT_KEY)
 
         # The schedule waits for the command that the restore has printed.
-        assert "`iarnet backups schedule shop`" in " ".join(restored.err.split())
-        assert not any(each["enabled"] for each in new.ok("--json", "backups", "schedules").json["schedules"])
-        resumed = new.ok("--json", "backups", "schedule", "shop").json
+        assert "`iarnet backups schedules set shop`" in " ".join(restored.err.split())
+        assert not any(each["enabled"] for each in new.ok("--json", "backups", "schedules", "ls").json["schedules"])
+        resumed = new.ok("--json", "backups", "schedules", "set", "shop").json
         assert (resumed["enabled"], resumed["target"], resumed["at"]) == (True, "offsite", f"{due:%H:%M}")
 
 
@@ -151,7 +151,7 @@ def add_target(node: ClusterNode, s3: str, *options: str) -> None:
     for name, value in (("s3/access-key", ACCESS_KEY), ("s3/secret-key", SECRET_KEY)):
         node.api("PUT", f"/api/v1/secrets/{name}", {"value": value}).raise_for_status()
     credentials = ("--access-key", "s3/access-key", "--secret-key", "s3/secret-key")
-    node.ok("backups", "targets", "add", "offsite", f"{s3}/backups/shop", *credentials, *options)
+    node.ok("backups", "targets", "create", "offsite", f"{s3}/backups/shop", *credentials, *options)
 
 
 def list_backups(node: ClusterNode) -> list[Any]:

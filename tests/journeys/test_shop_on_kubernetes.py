@@ -30,7 +30,7 @@ def node(tmp_path: Path, docker_url: str, kube: KubernetesCluster) -> Iterator[N
     with run_node(tmp_path / "node", docker_url, kind=InstalledNode, IARNET_BUILDS__REGISTRY=kube.registry) as made:
         kube.delete_later("namespace", f"--selector={OWNER_LABEL}={made.owner}")
         storage = f"--config-value=storage_class={kube.create_volumes(2)}"
-        made.ok("providers", "add", "cluster", f"--kubeconfig={kube.kubeconfig}", storage)
+        made.ok("providers", "create", "cluster", f"--kubeconfig={kube.kubeconfig}", storage)
         yield made
 
 
@@ -71,14 +71,14 @@ def test_shop_on_kubernetes(node: NodeProcess, kube: KubernetesCluster, tmp_path
         kube.kubectl("delete", "pod", database["name"], f"--namespace={database['namespace']}", "--now")
 
     # The orders also outlast a stop.
-    node.ok("stop", APP)
+    node.ok("apps", "stop", APP)
     assert not count_objects(kube, node, APP, CONTROLLERS)
     # A stop waits until the pods have ended. The kubelet deletes their objects a moment later.
     assert {pod["status"]["phase"] for pod in list_objects(kube, node, APP, "pods")} <= {"Succeeded", "Failed"}
     until(lambda: not count_objects(kube, node, APP, "pods"), "the kubelet deletes the pods")
-    node.ok("start", APP)
+    node.ok("apps", "start", APP)
     assert_processed(node.address(APP, "web"), orders)
 
-    node.ok("delete", APP, "--yes", "--delete-data")
+    node.ok("apps", "rm", APP, "--yes", "--delete-data")
     until(lambda: not count_objects(kube, node, APP), "nothing is left in the cluster", 120)
     assert list_engine_objects(docker_url, APP) == []

@@ -55,16 +55,18 @@ def test_shop_on_three_nodes(directory: Path) -> None:
     assert [sorted(each.values()) for each in after] == PLACEMENT
     replaced = [new[key] for old, new in zip(before, after, strict=True) for key in new if key not in old]
     assert replaced == ["web", "api", "api"]
-    assert "Uvicorn running" in run(*iarnet, "logs", "shop", "api", "--search=Uvicorn")
+    assert "Uvicorn running" in run(*iarnet, "logs", "shop", "-c", "api", "--search=Uvicorn")
 
     # The database on another node crashes while customers order. It returns with every confirmed order.
     with keep_ordering(url) as orders:
         run(*engines[1], "kill", *(key for key, component in after[1].items() if component == "postgres"))
     query = 'psql -U "${POSTGRES_USER:-postgres}" -d "$POSTGRES_DB" -Atc "SELECT id FROM orders"'
-    assert set(map(int, run(*iarnet, "exec", "shop", "postgres", "--", "sh", "-c", query).split())) >= set(orders)
+    assert set(map(int, run(*iarnet, "exec", "-a", "shop", "postgres", "--", "sh", "-c", query).split())) >= set(
+        orders
+    )
 
     # Deleting the shop empties every engine, and `make cluster-down` removes the rest.
-    run(*iarnet, "delete", "shop", "--yes", "--delete-data")
+    run(*iarnet, "apps", "rm", "shop", "--yes", "--delete-data")
     for listing in (("ps", "--all"), ("network", "ls"), ("volume", "ls")):
         assert [run(*engine, *listing, "--quiet", SHOP) for engine in engines] == ["", "", ""]
     processes = psutil.Process(int((directory / LOCK_FILE).read_text())).children(recursive=True)

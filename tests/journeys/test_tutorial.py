@@ -74,7 +74,11 @@ def test_tutorial(checkout: Path, node: NodeProcess) -> None:
     # The reader tries the shop. Its worker crashes, and still no order is lost.
     with keep_ordering(url), docker.APIClient(base_url=node.docker_url, version="auto") as engine:
         engine.kill(*node.containers("shop")["worker"])
-        until(lambda: "worker was restarted" in node.ok("--json", "events", "shop").out, "the restart", RECOVERY_S)
+        until(
+            lambda: "worker was restarted" in node.ok("--json", "apps", "events", "shop").out,
+            "the restart",
+            RECOVERY_S,
+        )
 
     follow_steps(rest, checkout, node)
     until(lambda: not list_processes(checkout), f"nothing runs from the checkout: {list_processes(checkout)}")

@@ -228,11 +228,11 @@ async def record_rollout(recorder: Recorder) -> None:
     await asyncio.to_thread(node.ok, "deploy", recorder.source.url, "--name", "lagoon")
     settings = {"web.rollout.strategy": "blue-green", "web.rollout.keep": "1s", "web.env.COLOR": "green"}
     await recorder.run("DeployApp-rollout", "DeployApp", "change.lagoon", {"app": "lagoon", "settings": settings})
-    await asyncio.to_thread(node.ok, "rollout", "promote", "lagoon")
+    await asyncio.to_thread(node.ok, "deployments", "rollouts", "promote", "-a", "lagoon")
     await recorder.client.get_workflow_handle("rollout.lagoon.2").result()
     await recorder.save_run("Rollout-good", "rollout.lagoon.2")
     await recorder.run("Rollout-failed", "Rollout", "rollout.other", {"app": "lagoon", "id": "lagoon.2"})
-    await asyncio.to_thread(node.ok, "delete", "lagoon", "--yes")
+    await asyncio.to_thread(node.ok, "apps", "rm", "lagoon", "--yes")
 
 
 async def record_bindings(recorder: Recorder) -> None:
@@ -306,7 +306,7 @@ async def record_lease(recorder: Recorder) -> None:
     async for event in handle.fetch_history_events(wait_new_event=True):
         if event.HasField("timer_started_event_attributes"):
             break
-    await asyncio.to_thread(recorder.running.ok, "leases", "evict", lease.id, "--yes")
+    await asyncio.to_thread(recorder.running.ok, "network", "leases", "evict", lease.id, "--yes")
     await handle.result()
     await recorder.save_run("Lease-good", handle.id)
     await recorder.run("Lease-failed", "Lease", "lease.other", {"lease_id": lease.id, "node": node})
@@ -314,7 +314,7 @@ async def record_lease(recorder: Recorder) -> None:
 
 async def create_network(running: NodeProcess) -> None:
     if running.api("GET", "/api/v1/network").json()["role"] == "none":
-        await asyncio.to_thread(running.ok, "network", "init")
+        await asyncio.to_thread(running.ok, "network", "create")
 
 
 async def record_group(recorder: Recorder) -> None:
@@ -328,7 +328,7 @@ async def record_group(recorder: Recorder) -> None:
     async for event in handle.fetch_history_events(wait_new_event=True):
         if event.HasField("timer_started_event_attributes"):
             break
-    await asyncio.to_thread(running.ok, "groups", "leave", "lab", "--yes")
+    await asyncio.to_thread(running.ok, "network", "groups", "leave", "lab", "--yes")
     await handle.result()
     await recorder.save_run("SwarmGroup-good", handle.id)
     await recorder.run("SwarmGroup-failed", "SwarmGroup", "group.other", {"group_id": id, "node": running.name})
@@ -340,7 +340,7 @@ async def record_moves(recorder: Recorder) -> None:
     source = application(running.directory.parent / "nursery", worker("store", volumes="{data: /data}"))
     await asyncio.to_thread(running.ok, "deploy", source.url, "--name", "nursery")
     await create_network(running)
-    token = (await asyncio.to_thread(running.ok, "--json", "network", "token")).json["token"]
+    token = (await asyncio.to_thread(running.ok, "--json", "network", "tokens", "create")).json["token"]
     joining = {"IARNET_NETWORK__JOIN_TOKEN": token, "IARNET_PEER_LISTEN_ADDR": find_free_address()}
     with run_node(
         running.directory.parent / "lender", running.docker_url, IARNET_SHARING__IMAGES="*", **joining
@@ -354,7 +354,7 @@ async def record_moves(recorder: Recorder) -> None:
         await asyncio.to_thread(running.ok, "providers", "uncordon", "local-docker")
         back = app | {"to": "local-docker"}
         await recorder.run("MoveComponents-failed", "MoveComponents", "change.nursery", back)
-        await asyncio.to_thread(running.ok, "delete", "nursery", "--yes", "--delete-data")
+        await asyncio.to_thread(running.ok, "apps", "rm", "nursery", "--yes", "--delete-data")
 
 
 async def record_backups(recorder: Recorder) -> None:
@@ -366,13 +366,13 @@ async def record_backups(recorder: Recorder) -> None:
     (backup,) = running.api("GET", "/api/v1/backups?app=cellar").json()["backups"]
     restore = app | {"backup_id": backup["id"]}
     await run("RestoreBackup-good", "RestoreBackup", "change.cellar", restore)
-    await asyncio.to_thread(running.ok, "stop", "cellar")
+    await asyncio.to_thread(running.ok, "apps", "stop", "cellar")
     await run("RestoreBackup-stopped", "RestoreBackup", "change.cellar", restore)
     await asyncio.to_thread(running.ok, "backups", "restore", backup["id"], "--as", "cellar-copy")
     await recorder.save_run("RestoreBackup-missing", "change.cellar-copy")
     target = {"project": "default", "name": "local"}
     await run("OpenBackupTarget-failed", "OpenBackupTarget", "backup-target.default.local", target)
-    await asyncio.to_thread(running.ok, "backups", "targets", "add", "nas", str(running.directory / "nas"))
+    await asyncio.to_thread(running.ok, "backups", "targets", "create", "nas", str(running.directory / "nas"))
     await recorder.save_run("OpenBackupTarget-good", "backup-target.default.nas")
     schedule = {"every_hours": 744, "target": "nas", "verify_every_days": 1}
     running.api("PUT", "/api/v1/backup-schedules/cellar", schedule).raise_for_status()
@@ -401,7 +401,7 @@ async def record_jobs(recorder: Recorder) -> None:
     runs = await asyncio.to_thread(until, lambda: running.temporal(*query).json, "a tick has started a run", 150)
     await recorder.save_run("ScheduledJob-good", runs[0]["execution"]["workflowId"])
     await recorder.run("ScheduledJob-failed", "ScheduledJob", "job-schedule.barn", {"app": "barn"})
-    await asyncio.to_thread(running.ok, "delete", "barn", "--yes")
+    await asyncio.to_thread(running.ok, "apps", "rm", "barn", "--yes")
 
 
 async def record_resources(recorder: Recorder) -> None:
@@ -419,8 +419,8 @@ async def record_resources(recorder: Recorder) -> None:
 
 async def record_node_backups(recorder: Recorder) -> None:
     running, request = recorder.running, {"project": "default", "target": "vault"}
-    await asyncio.to_thread(running.ok, "backups", "targets", "add", "vault", str(running.directory / "vault"))
-    await asyncio.to_thread(running.ok, "backups", "schedule", "--node", "--target", "vault")
+    await asyncio.to_thread(running.ok, "backups", "targets", "create", "vault", str(running.directory / "vault"))
+    await asyncio.to_thread(running.ok, "backups", "schedules", "set", "--node", "--target", "vault")
     for case in ("good", "failed"):
         await recorder.run(f"BackupNode-{case}", "BackupNode", "backup-node.default.vault.run", request)
         shutil.rmtree(running.directory / "vault", ignore_errors=True)
@@ -431,9 +431,9 @@ async def record_preview(recorder: Recorder) -> None:
     for command in (
         ("resources", "create", "files", "shed"),
         ("deploy", source.url, "--name", "hedge"),
-        ("resources", "bind", "shed", "hedge"),
-        ("previews", "configure", "hedge", "--databases", "empty"),
-        ("previews", "create", "hedge", "main"),
+        ("resources", "bind", "-a", "hedge", "shed"),
+        ("environments", "preview-policy", "set", "hedge", "--databases", "empty"),
+        ("environments", "previews", "create", "-a", "hedge", "main"),
     ):
         await asyncio.to_thread(recorder.running.ok, *command)
     await recorder.save_run("DeployApp-preview", "change.hedge-br-main")

@@ -130,7 +130,7 @@ async def test_last_write_arrives_and_later_changes_follow_the_data(client: Clie
         await heal(harness, client)
         assert harness.locate("db") == ["far"]
         error = await wait_for_error(await harness.start_move("db", to="near"))
-        assert f"iarnet moves confirm {APP} {move.id}" in str(error)
+        assert f"iarnet volumes moves confirm -a {APP} {move.id}" in str(error)
 
 
 @slow

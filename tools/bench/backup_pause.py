@@ -28,7 +28,7 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
     store = server("store", command, publish="false", image=HELPER_IMAGE, volumes="{data: /data}")
     with run_node(directory / "node", engine_url()) as node:
         node.ok("deploy", application(directory / "pages", store).url, "--name", "pages")
-        node.ok("exec", "pages", "store", "--", "python3", "-c", FILL_PROGRAM, str(size_mib))
+        node.ok("exec", "-a", "pages", "store", "--", "python3", "-c", FILL_PROGRAM, str(size_mib))
         for _ in range(min(options.rounds, 3)):
             (part,) = node.ok("--json", "backups", "create", "pages", timeout_s=600).json["parts"]
             pauses.append(part["frozen_s"])

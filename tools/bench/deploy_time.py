@@ -63,7 +63,7 @@ def _compare(
     running: NodeProcess, graph: DependencyGraph, directory: Path, repetitions: int, goal: float
 ) -> list[BenchmarkResult]:
     app = f"{APP}{len(graph)}"
-    running.ok("import", application(directory / "iarnet", *_component_specs(graph)).url, "--name", app)
+    running.ok("apps", "import", application(directory / "iarnet", *_component_specs(graph)).url, "--name", app)
     methods: dict[str, Callable[[], float]] = {"iarnet": lambda: _time_iarnet(running, app)}
     baselines = {f"{n} concurrent calls": partial(_time_docker_api, graph, n) for n in CONCURRENCY_LEVELS}
     if with_compose := shutil.which("docker-compose") is not None and len(graph) <= 20:

@@ -80,7 +80,7 @@ def try_repository(node: NodeProcess, path: Path, app: str, timeout_s: float) ->
         "pages": {name: fetch_page(url) for name, url in addresses.items() if url.startswith("http")},
         "logs": _run_command(node, "logs", app)[1],
     }
-    _run_command(node, "delete", app, "--yes", "--delete-data")
+    _run_command(node, "apps", "rm", app, "--yes", "--delete-data")
     return result
 
 

@@ -97,5 +97,5 @@ def _time_iarnet(cluster: KubernetesCluster, node: NodeProcess, count: int) -> f
 
 
 def _stop(cluster: KubernetesCluster, node: NodeProcess) -> None:
-    node.ok("stop", _APP)
+    node.ok("apps", "stop", _APP)
     until(lambda: not list_objects(cluster, node, _APP, ALL_KINDS), "the application's objects are gone", 200)

@@ -52,7 +52,7 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
     store = server("store", json.dumps(shlex.join(["python3", "-c", SERVER_PROGRAM])), publish="false", **keys)
     with run_network(directory, 2, images=(IMAGE, HELPER_IMAGE)) as (_, (controller, peer)):
         controller.ok("deploy", application(directory / "pages", store).url, "--name", "pages")
-        controller.ok("exec", "pages", "store", "--", "python3", "-c", FILL_PROGRAM, str(size_mib))
+        controller.ok("exec", "-a", "pages", "store", "--", "python3", "-c", FILL_PROGRAM, str(size_mib))
         downtimes = []
         for number in range(min(options.rounds, 3)):
             move = _move(controller, "local-docker" if number % 2 else peer.name)
@@ -70,6 +70,6 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
 
 
 def _move(controller: ClusterNode, target: str) -> dict[str, Any]:
-    move = dict(controller.ok("--json", "move", "pages", "store", "--to", target).json["move"])
-    controller.ok("moves", "confirm", "pages", "--yes")
+    move = dict(controller.ok("--json", "apps", "move", "-a", "pages", "store", "--to", target).json["move"])
+    controller.ok("volumes", "moves", "confirm", "-a", "pages", "--yes")
     return move

@@ -35,7 +35,7 @@ def _compare(
     for app, provider in ((local_app, "local-docker"), (peer_app, peer.name)):
         keys = {"publish": "false", "placement": f"{{provider: {provider}}}"}
         components = (server(name, needs=f"[{', '.join(needs)}]", **keys) for name, needs in graph.items())
-        controller.ok("import", application(directory / app, *components).url, "--name", app)
+        controller.ok("apps", "import", application(directory / app, *components).url, "--name", app)
         _time_deployment(
             controller, app, hosts[app], len(graph)
         )  # warm-up: the first deployment also resolves images

@@ -58,14 +58,14 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
     (ours, our_port), (theirs, their_port) = (_create_site(directory / name) for name in ("iarnet", "compose"))
     with run_node(directory / "node", engine_url(), kind=InstalledNode) as node, _open_compose(theirs) as compose_up:
         node.ok("deploy", ours.url, "--name", APP)
-        secret = node.ok("push", "enable", APP, "--json").json["secret"]
+        secret = node.ok("deployments", "on-push", "set", APP, "--json").json["secret"]
         our_port = httpx.URL(node.address(APP, "web")).port or our_port
         pairs = [
             (_time_round(ours, our_port, partial(_push, node, secret)), _time_round(theirs, their_port, compose_up))
             for _ in range(options.rounds + 1)
         ][1:]  # the first round warms up
         status_s = statistics.median(_time_status(node) for _ in range(3 * options.rounds))
-        node.ok("delete", APP, "--yes")
+        node.ok("apps", "rm", APP, "--yes")
     iarnet, compose = (_summarize([pair[index] for pair in pairs]) for index in (0, 1))
     ratio = iarnet.serving_s / compose.finished_s
     return [

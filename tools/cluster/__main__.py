@@ -158,13 +158,13 @@ class LocalCluster:
             if self._get(node, "network")["network_id"]:
                 continue
             if node is admin:
-                self._run_cli(admin, "network", "init")
+                self._run_cli(admin, "network", "create")
             else:
-                token = json.loads(self._run_cli(admin, "--json", "network", "token"))["token"]
+                token = json.loads(self._run_cli(admin, "--json", "network", "tokens", "create"))["token"]
                 self._run_cli(node, "network", "join", "-", stdin=token)
         names = {node.name for node in topology.nodes}
         for node in topology.nodes:
-            self._run_cli(node, "network", "trust", *sorted(names - {node.name}))
+            self._run_cli(node, "network", "trust", "add", *sorted(names - {node.name}))
             _wait_for(partial(self._knows_providers, node, len(names) - 1), f"{node.name} to discover all providers")
 
     def _knows_providers(self, node: Node, count: int) -> bool:

@@ -117,5 +117,6 @@ def _select_engine(engines: Collection[DockerProvider], architecture: str) -> Do
     raise PrerequisiteMissing(
         f"The image of the gateway pod must be built, but this node has no Docker engine for {architecture}.",
         where="gateway.image",
-        hint="Set gateway.image to an image with Envoy and Perl, or connect an engine with `iarnet providers add`.",
+        hint="Set gateway.image to an image with Envoy and Perl, "
+        "or connect an engine with `iarnet providers create`.",
     )

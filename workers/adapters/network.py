@@ -304,7 +304,7 @@ class NetworkService:
             message = (
                 "Other nodes cannot call this node: its peer port uses TLS, and it is not a member of a network."
             )
-            hint = "Run `iarnet network init` on one node, and `iarnet network join TOKEN` on the others."
+            hint = "Run `iarnet network create` on one node, and `iarnet network join TOKEN` on the others."
             where = "grpc.tls" if settings.grpc.tls.enabled else "tls"
             self._problems["tls"] = InvalidConfig(message, where=where, hint=hint)
             log.warning("TLS prevents the peer exchange outside a network", key=where, hint=hint)

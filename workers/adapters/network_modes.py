@@ -142,7 +142,7 @@ class MemberMode:
                     await asyncio.sleep(_POLL_INTERVAL_S)
         except TimeoutError:
             message = f"The member at {address} accepts connections, but has not described itself."
-            raise NodeUnreachable(message, where=address, hint="See `iarnet network status` on that node.") from None
+            raise NodeUnreachable(message, where=address, hint="See `iarnet network show` on that node.") from None
         return found[0]
 
     def configure_addresses(self, addresses: Collection[str]) -> None:

@@ -212,7 +212,7 @@ class PeerProviderSupervisor:
             provider.connection.set_problem(f"Node {peer.info.name} has stopped.")
             return
         provider.connection.set_problem(problem)
-        health = ProviderHealth(reachable=False, problem=problem, hint="See `iarnet peers ls`.")
+        health = ProviderHealth(reachable=False, problem=problem, hint="See `iarnet network peers ls`.")
         await self._monitors.report_unreachable(provider.info.id, health)
 
     async def _save_states(self, states: Sequence[ProviderState], stored: Mapping[str, ProviderState]) -> None:

@@ -292,7 +292,7 @@ class ProviderSupervisor:
             info = local_provider_info(self.node, self.local_provider_id).model_copy(update=machine)
             await self._report_error(info, f"No Docker engine is reachable at {where}.", hint)
         elif previous:
-            hint = "Set docker.host, or connect an engine with `iarnet providers add`."
+            hint = "Set docker.host, or connect an engine with `iarnet providers create`."
             await self._report_error(previous, "The local Docker engine is disabled on this node.", hint)
 
     async def _restore(self) -> None:
@@ -410,7 +410,7 @@ class ProviderSupervisor:
             hint = "To disable it, start the node in the mode standalone."
             raise Conflict(f"{provider_id} is this node's own cluster.", where=provider_id, hint=hint)
         if await self._is_discovered(provider_id):
-            hint = "To stop using a member, run `iarnet network deny NODE`."
+            hint = "To stop using a member, run `iarnet network deny add NODE`."
             raise Conflict(f"{provider_id} is a peer's provider.", where=provider_id, hint=hint)
         known = ", ".join(registered) or "none"
         raise NotFound(
@@ -434,9 +434,9 @@ class ProviderSupervisor:
             raise Conflict(
                 f"Provider {provider_id} is still running {names}.",
                 where=provider_id,
-                hint=f"Stop or delete its apps first: iarnet stop {own[0]}."
+                hint=f"Stop or delete its apps first: iarnet apps stop {own[0]}."
                 if own
-                else "Evict the other members' applications first; see `iarnet leases ls`.",
+                else "Evict the other members' applications first; see `iarnet network leases ls`.",
             )
         log.warning("deleting instance records of an unreachable provider", provider=provider_id, apps=names)
 

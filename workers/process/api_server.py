@@ -173,7 +173,7 @@ def describe_console_link(base_url: str, token: str) -> str:
     """Return the console's sign-in link if stdout is a terminal, and otherwise its address without the token."""
     if sys.stdout.isatty():
         return format_sign_in_link(base_url, token)
-    return f"{base_url}/ui/ (`iarnet console` prints the sign-in link)"
+    return f"{base_url}/ui/ (`iarnet open --console` prints the sign-in link)"
 
 
 def format_docs_url(base_url: str, token: str) -> str:

@@ -58,7 +58,7 @@ def resolve_node_mode(settings: Settings, environment: NodeEnvironment) -> Setti
         raise InvalidConfig(
             "The `kubernetes` settings have no effect, because the mode is standalone.",
             where="kubernetes",
-            hint="Set kubernetes.kubeconfig and the mode k8s, or pass options to `iarnet providers add` instead.",
+            hint="Set kubernetes.kubeconfig and the mode k8s, or pass options to `iarnet providers create` instead.",
         )
     if cluster.context and not cluster.kubeconfig:
         hint = "Set kubernetes.kubeconfig, or remove the context."

@@ -109,14 +109,14 @@ class Quickstart:
         """Cancel running deployments, stop all applications, and return those that failed to stop."""
         for app in self._api_get("apps")["apps"]:
             if app["status"] == "deploying":
-                self._run_cli("cancel", app["name"])
+                self._run_cli("deployments", "cancel", app["name"])
         self._wait_for_changes()
         running = [
             app["name"]
             for app in self._api_get("apps")["apps"]
             if app["status"] not in ("stopped", "idle", "importing")
         ]
-        return [name for name in running if self._run_cli("stop", name)]
+        return [name for name in running if self._run_cli("apps", "stop", name)]
 
     def _ensure_node_running(self) -> bool:
         """Start the node if necessary and wait for its API. A killed node may already be restarting on its own."""

@@ -53,7 +53,7 @@ def _reject_network_settings(settings: Settings, role: ProcessRole) -> None:
     for key in keys:
         if get_config_value(settings, key) != get_config_value(defaults, key):
             raise InvalidConfig(
-                f"`{key}` has no effect in `iarnet {role}`, which does not connect to other nodes.",
+                f"`{key}` has no effect in `iarnet node {role}`, which does not connect to other nodes.",
                 where=key,
                 hint="Remove the setting, or run a complete node with `iarnet up`.",
             )
@@ -62,7 +62,8 @@ def _reject_network_settings(settings: Settings, role: ProcessRole) -> None:
 def _reject_monitor_settings(settings: Settings) -> None:
     if settings.resources.model_dump(exclude_defaults=True, exclude={"type_dir", "plugins"}):
         raise InvalidConfig(
-            "`resources` has no effect in `iarnet worker`, which monitors neither its host nor external resources.",
+            "`resources` has no effect in `iarnet node worker`, "
+            "which monitors neither its host nor external resources.",
             where="resources",
             hint="Keep only `type_dir` and `plugins` in the section, or run a complete node with `iarnet up`.",
         )
@@ -72,16 +73,16 @@ def _reject_service_settings(settings: Settings) -> None:
     if settings.services or settings.service_gateway != ServiceGatewaySettings():
         key = "services" if settings.services else "service_gateway"
         raise InvalidConfig(
-            f"`{key}` has no effect in `iarnet worker`, which has no API to list and call services.",
+            f"`{key}` has no effect in `iarnet node worker`, which has no API to list and call services.",
             where=key,
-            hint="Move the section to the configuration of `iarnet api`.",
+            hint="Move the section to the configuration of `iarnet node api`.",
         )
 
 
 def _require(condition: bool, role: ProcessRole, key: str, hint: str) -> None:
     if not condition:
         raise InvalidConfig(
-            f"`iarnet {role}` requires `{key}` to name a server that it shares with the other processes.",
+            f"`iarnet node {role}` requires `{key}` to name a server that it shares with the other processes.",
             where=key,
             hint=f"Set {key} to {hint}, or run a complete node with `iarnet up`.",
         )

@@ -13,7 +13,8 @@ from pathlib import Path
 from iarnet.errors import PrerequisiteMissing
 
 REBUILD_HINT = (
-    "Stop the node and run `iarnet temporal rebuild`. Applications keep running, but workflow histories are lost."
+    "Stop the node and run `iarnet node temporal rebuild`. Applications keep running, "
+    "but workflow histories are lost."
 )
 
 # It is outside the server's directory, so that it survives the loss of that.

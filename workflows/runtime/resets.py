@@ -26,7 +26,7 @@ from iarnet.models.access import ACTOR_MEMO_KEY, TEMPORAL_ACTOR
 Step = TypeVar("Step", StartActivityInput, StartLocalActivityInput, StartChildWorkflowInput)
 
 _COMMANDS = {
-    "DeleteApp": "iarnet delete",
+    "DeleteApp": "iarnet apps rm",
     "DeleteResource": "iarnet resources rm",
     "RestoreBackup": "iarnet backups restore",
     "RunTask": "iarnet run",

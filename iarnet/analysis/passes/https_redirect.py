@@ -64,5 +64,5 @@ def _warn_about_redirect(files: RepoFiles, draft: ComponentDraft) -> None:
     )
     first = next((match for match in matches if not is_auxiliary_dir(dirname(match.path))), None)
     if first:
-        message = f"{draft.name} redirects to HTTPS, which requires a domain. See `iarnet domains add --help`."
+        message = f"{draft.name} redirects to HTTPS, which requires a domain. See `iarnet domains create --help`."
         draft.warn("https-redirect", message, first.path, first.line)

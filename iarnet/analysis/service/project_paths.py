@@ -80,7 +80,7 @@ class ProjectPathResolver:
             raise NotFound(
                 f"Repository {app}{_BARE_REPOSITORY_SUFFIX} not found.",
                 where=_WHERE,
-                hint=f"iarnet import URL --name {app}",
+                hint=f"iarnet apps import URL --name {app}",
             )
         tree = await self._sources.tree(app, source.tree)
         path = "/".join(filter(None, (source.git.subdir, subdir)))

@@ -70,7 +70,7 @@ class PreviewController:
     async def _delete(self, environment: Environment, preview: Preview) -> None:
         app = environment.app
         if not preview.is_deleting:
-            # Checked before the mark, which is final, and then counts like a user's `iarnet previews rm`.
+            # Checked before the mark, which is final, and then counts like a user's deletion of the preview.
             if not await self._changes.may_change(app):
                 return
             if not await self._store.environments.mark_deleting(app, if_expired=True):

@@ -94,9 +94,9 @@ def _require_template(source: ManagedResource, environment: Environment) -> None
         raise Conflict(
             f"{source.name} runs outside IARNet, so {app} cannot get a database of its own in its place.",
             where=source.name,
-            hint=f"Bind a substitute with the same variables (`iarnet resources bind RESOURCE {app}`), and run "
+            hint=f"Bind a substitute with the same variables (`iarnet resources bind -a {app} RESOURCE`), and run "
             f"`iarnet deploy {app}`. For new previews, name an environment without {source.name} in "
-            f"`iarnet previews configure {environment.base} --inherit-from APP`.",
+            f"`iarnet environments preview-policy set {environment.base} --inherit-from APP`.",
         )
 
 

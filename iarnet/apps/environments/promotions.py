@@ -32,7 +32,7 @@ async def load_promoted_revision(store: Store, promotion: Promotion, target: str
     """
     app, number = promotion.app, promotion.revision
     await require_related(store, app, target)
-    hint = f"List revisions with `iarnet status {app} --revisions`."
+    hint = f"List revisions with `iarnet deployments revisions {app}`."
     if (revision := await store.revisions.get(app, number)) is None:
         raise NotFound(f"Application {app!r} has no revision r{number}.", where=f"{app} r{number}", hint=hint)
     if number not in await store.deployments.get_deployed_revisions(app):

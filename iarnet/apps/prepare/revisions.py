@@ -259,7 +259,7 @@ class RevisionResolver:
             raise InvalidInput(
                 f"A promotion of {source.app} r{source.number} must deploy all components of its commit.",
                 where="promotion",
-                hint=f"Run `iarnet promote {source.app} --to {revision.app}`.",
+                hint=f"Run `iarnet environments promote {source.app} --to {revision.app}`.",
             )
         return promote_images(revision, source), tuple(describe_promotion(revision, source))
 
@@ -339,7 +339,8 @@ class RevisionResolver:
             return ()
         return (
             f"warning: Commit {new.commit[:12]} of the Git repository replaces the edits in revision "
-            f"r{running.number}. Export them with `iarnet code patch {new.app} --at r{running.number}`, or return to "
+            f"r{running.number}. Export them with `iarnet apps code patch {new.app} --at r{running.number}`, "
+            "or return to "
             f"them with `iarnet rollback {new.app} --revision r{running.number}`.",
         )
 

@@ -159,7 +159,7 @@ class RolloutPlanner:
         strategies = ", ".join(f"{c.name} ({c.strategy.strategy})" for c in components)
         return (
             f"r{self._stable_revision} keeps serving {strategies} until r{revision.number} is promoted; "
-            f"follow the rollout with `iarnet rollout status {revision.app} --wait`",
+            f"follow the rollout with `iarnet deployments rollouts show -a {revision.app} --wait`",
         )
 
     async def save(self, revision: int, now: datetime) -> None:
@@ -188,7 +188,7 @@ class RolloutPlanner:
         """Make a change of the running revision use the one that serves, so that it promotes nothing."""
         rollout, request = self._open, prepare.request
         if request.cause == "rollout" and (rollout is None or rollout.status in ACTIVE_STATUSES):
-            hint = f"Check `iarnet rollout status {request.app}`."
+            hint = f"Check `iarnet deployments rollouts show -a {request.app}`."
             raise RolloutRefused(f"{request.app} has no rollout that is ending.", where=request.app, hint=hint)
         if rollout is None and request.cause == "scale" and self._snapshot.previous:
             # The request may name the new revision of a rollout that has been aborted since.

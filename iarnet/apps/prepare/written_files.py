@@ -87,7 +87,7 @@ class WrittenFileReviewer:
         if large := {op.component: scan for op, scan in found if scan.size_bytes > limit}:
             subjects = (describe_written_files(name, s.directories, s.size_bytes) for name, s in large.items())
             commands = (suggest_volume(app, name, scan.directories) for name, scan in large.items())
-            verb = "retry" if prepare.kind == "deploy" else prepare.kind
+            verb = {"stop": "apps stop", "delete": "apps rm"}.get(prepare.kind, "retry")
             confirmation = (
                 f"To continue without them, run `iarnet {verb} {app} --keep-containers` (API: `keep_containers`). "
                 f"The stopped containers are then kept for {self.policy.saved_files_days:g} days."

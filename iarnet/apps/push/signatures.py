@@ -62,7 +62,7 @@ def create_signature_error() -> Unauthorized:
     return Unauthorized(
         "The webhook's signature is missing or invalid, or the application has no webhook.",
         where="signature",
-        hint="Give the Git host the URL and the secret from `iarnet push enable APP --rotate-secret`.",
+        hint="Give the Git host the URL and the secret from `iarnet deployments on-push set APP --rotate-secret`.",
     )
 
 

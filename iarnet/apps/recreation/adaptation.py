@@ -67,19 +67,19 @@ def pause_triggers(
 ) -> tuple[AppConfiguration, list[str]]:
     """Pause whatever would act by itself, because the original may still do so. Also return how to resume each."""
     jobs = sorted({job.name for each in components for job in each.schedules} - {*configuration.paused_jobs})
-    commands = {f"The scheduled job {job}": f"jobs resume {app} {job}" for job in jobs}
+    commands = {f"The scheduled job {job}": f"iarnet tasks jobs resume -a {app} {job}" for job in jobs}
     schedule, push = configuration.backup_schedule, configuration.push
     if schedule and schedule.enabled:
-        commands[f"The backup schedule of {app}"] = f"backups schedule {app}"
+        commands[f"The backup schedule of {app}"] = f"iarnet backups schedules set {app}"
     if push:  # previews have no other trigger
         poll = f" --poll {push.poll_interval_s}" if push.poll_interval_s else ""
         commands["Deploy on push, with previews,"] = (
-            f"push enable {app}{poll}{'' if push.webhook else ' --no-webhook'}"
+            f"iarnet deployments on-push set {app}{poll}{'' if push.webhook else ' --no-webhook'}"
         )
     update = {
         "paused_jobs": (*configuration.paused_jobs, *jobs),
         "backup_schedule": schedule and schedule.model_copy(update={"enabled": False}),
         "is_push_paused": True,
     }
-    notes = [f"{subject} is paused. Resume it with `iarnet {command}`." for subject, command in commands.items()]
+    notes = [f"{subject} is paused. Resume it with `{command}`." for subject, command in commands.items()]
     return configuration.model_copy(update=update), notes

@@ -62,7 +62,7 @@ def promote_rollout(rollout: Rollout, actor: str, now: datetime, *, force: bool 
     if rollout.status == "switched":
         return rollout.with_status("promoting", rollout.reason, now, actor)
     if rollout.status not in ACTIVE_STATUSES:
-        raise _build_status_error(rollout, "promoted", f"Check `iarnet rollout status {rollout.app}`.")
+        raise _build_status_error(rollout, "promoted", f"Check `iarnet deployments rollouts show -a {rollout.app}`.")
     if rollout.status == "progressing" and not force:
         message = f"Rollout {rollout.id} has not passed its analysis yet."
         raise Conflict(message, where=rollout.id, hint="Wait for it, or skip the analysis with --force.")
@@ -74,7 +74,7 @@ def abort_rollout(rollout: Rollout, reason: str, now: datetime, actor: str = SYS
     if rollout.status in ("rolling-back", "rolled-back"):
         return rollout
     if rollout.status not in ACTIVE_STATUSES:
-        command = "cancel" if rollout.status == "starting" else "rollback"
+        command = "deployments cancel" if rollout.status == "starting" else "rollback"
         raise _build_status_error(rollout, "aborted", f"Use `iarnet {command} {rollout.app}`.")
     return rollout.with_status("rolling-back", reason, now, actor)
 
@@ -138,7 +138,10 @@ def _finish_step(rollout: Rollout, now: datetime) -> Rollout:
         following = _begin_window(rollout, now, "stable", "candidate").model_copy(update={"step": rollout.step + 1})
         return following.with_status("progressing", _describe_step(following), now)
     if any(component.strategy.needs_approval for component in rollout.components):
-        commands = f"run `iarnet rollout promote {rollout.app}` or `iarnet rollout abort {rollout.app}`"
+        commands = (
+            f"run `iarnet deployments rollouts promote -a {rollout.app}` or "
+            f"`iarnet deployments rollouts abort -a {rollout.app}`"
+        )
         return rollout.with_status("awaiting-approval", commands, now)
     return _switch(rollout, "; ".join(f"{c.name}: {c.detail}" for c in rollout.components), now, SYSTEM_ACTOR)
 

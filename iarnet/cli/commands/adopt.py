@@ -4,8 +4,7 @@ from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.session import CliSession, get_session
-from iarnet.errors import InvalidInput
+from iarnet.cli.session import get_session
 
 _COLUMNS = ("application", "origin", "controller", "revision", "adoptable")
 _TIMEOUT_S = 120.0
@@ -13,34 +12,29 @@ _TIMEOUT_S = 120.0
 
 def adopt_app(
     ctx: typer.Context,
-    app: Annotated[str, typer.Argument(metavar="APP", help="The application's name.", show_default=False)] = "",
+    app: Annotated[str, typer.Argument(metavar="NAME", help="The application's name.", show_default=False)],
     origin: Annotated[
         str,
         typer.Option(metavar="NODE", help="The node that first deployed it, if several have used the name."),
     ] = "",
-    lists: Annotated[bool, typer.Option("--list", help="List the applications of other controllers.")] = False,
 ) -> None:
     """Take over an application from a lost controller.
 
     Run it on an admin node. Running instances are kept, and healing resumes.
     """
     session = get_session(ctx)
-    if lists == bool(app) or (lists and origin):
-        hint = "Run `iarnet adopt --list`, or `iarnet adopt APP`."
-        raise InvalidInput("Specify either an application or --list.", where="APP", hint=hint)
-    if lists:
-        _list_apps(session)
-        return
     result = session.client.post("adoptions", app, body={"origin": origin}, within_s=_TIMEOUT_S)
     lines = [f"Adopted {app} of {result['origin']}: revision {result['revision']} from {result['source']}."]
     lines += [
-        f"Secret not recovered: {n}. Store it with `iarnet secrets set {n}`." for n in result["missing_secrets"]
+        f"Secret not recovered: {n}. Store it with `iarnet env secrets set {n}`." for n in result["missing_secrets"]
     ]
     lines += [*result["notes"], f"Follow its healing with `iarnet status {app}`."]
     session.output.print_result(result, "\n".join(lines))
 
 
-def _list_apps(session: CliSession) -> None:
+def list_adoptable_apps(ctx: typer.Context) -> None:
+    """List the applications of other controllers."""
+    session = get_session(ctx)
     found = session.client.get("adoptions")
     if session.output.json or not found["apps"]:
         session.output.print_result(found, "No running member holds an application of another controller.")

@@ -4,7 +4,8 @@ from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.commands.alerts import AllProjectsOption, AppOption, ComponentOption, format_scope, parse_seconds
+from iarnet.cli.arguments import ComponentOption
+from iarnet.cli.commands.alerts import AllProjectsOption, AppOption, format_scope, parse_seconds
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_uptime
@@ -15,7 +16,7 @@ _METRIC_FIELDS = {"--metric": "metric", "--for": "for_s", "--keep-firing": "keep
 _FIELDS = {
     "threshold": _METRIC_FIELDS | {"--above": "above", "--below": "below"},
     "anomaly": _METRIC_FIELDS | {"--anomaly": "direction", "--deviations": "deviations"},
-    "event": {"--event": "events", "--resolved-by": "resolved_by", "--expires-after": "expires_after_s"},
+    "event": {"--event": "events", "--resolved-by": "resolved_by", "--ttl": "expires_after_s"},
 }
 
 
@@ -60,7 +61,7 @@ def set_rule(
     resolved_by: Annotated[
         list[str] | None, typer.Option(metavar="KIND", help="Resolve on this event. Repeatable.")
     ] = None,
-    expires_after: Annotated[
+    ttl: Annotated[
         str | None, typer.Option(metavar="DURATION", help="Resolve this long after the latest event.")
     ] = None,
     app: AppOption = None,
@@ -73,7 +74,7 @@ def set_rule(
 ) -> None:
     """Create or replace a rule on a metric or on events."""
     session = get_session(ctx)
-    durations = {"--for": duration, "--keep-firing": keep_firing, "--expires-after": expires_after}
+    durations = {"--for": duration, "--keep-firing": keep_firing, "--ttl": ttl}
     options: dict[str, Any] = {"--metric": metric, "--above": above, "--below": below, "--anomaly": anomaly}
     options |= {"--deviations": deviations, "--event": event or None, "--resolved-by": resolved_by or None}
     options |= {option: parse_seconds(text, option) for option, text in durations.items() if text is not None}
@@ -94,7 +95,10 @@ def disable_rule(ctx: typer.Context, name: _RuleArgument, all_projects: AllProje
 
 
 def remove_rule(ctx: typer.Context, name: _RuleArgument, all_projects: AllProjectsOption = False) -> None:
-    """Remove a rule. A built-in rule of that name applies again."""
+    """Remove a rule.
+
+    A built-in rule of that name applies again.
+    """
     session = get_session(ctx)
     session.client.delete("alert-rules", name, all_projects=all_projects)
     session.output.print_result({"name": name, "removed": True}, f"Removed the rule {name}.")

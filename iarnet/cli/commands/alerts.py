@@ -4,7 +4,8 @@ from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.app_selection import require_known_app
+from iarnet.cli.arguments import ComponentOption, YesOption, confirm_action
 from iarnet.cli.commands.backups import format_time
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.session import get_session
@@ -14,8 +15,9 @@ from iarnet.models.quantity import parse_duration
 AllProjectsOption = Annotated[
     bool, typer.Option("--all-projects", help="The node's own, which covers the node and every project.")
 ]
-AppOption = Annotated[str | None, typer.Option("--app", metavar="APP", help="Only this application or resource.")]
-ComponentOption = Annotated[str | None, typer.Option(metavar="NAME", help="Only the components of this name.")]
+AppOption = Annotated[
+    str | None, typer.Option("--app", "-a", metavar="APP", help="Only this application or resource.")
+]
 _ReceiverArgument = Annotated[str, typer.Argument(metavar="NAME", help="The receiver's name.", show_default=False)]
 _TEST_TIMEOUT_S = 120.0
 
@@ -28,6 +30,8 @@ def list_alerts(
     """List firing and pending alerts."""
     session = get_session(ctx)
     found = session.client.get("alerts", app=app, resolved=resolved)
+    if not found["alerts"]:
+        require_known_app(session, app)
     if session.output.json or not found["alerts"]:
         session.output.print_result(found, "No alerts.")
     else:
@@ -60,7 +64,9 @@ def list_silences(ctx: typer.Context) -> None:
 
 def add_silence(
     ctx: typer.Context,
-    duration: Annotated[str, typer.Argument(metavar="DURATION", help="Such as 30m or 2h.", show_default=False)],
+    duration: Annotated[
+        str, typer.Option("--ttl", metavar="DURATION", help="How long, such as 30m or 2h.", show_default=False)
+    ],
     rule: Annotated[str | None, typer.Option(metavar="NAME", help="Only the alerts of this rule.")] = None,
     app: AppOption = None,
     component: ComponentOption = None,
@@ -70,7 +76,7 @@ def add_silence(
     """Hold back the notifications of matching alerts for a time."""
     session = get_session(ctx)
     matchers = {"rule": rule, "app": app, "component": component}
-    body = {**matchers, "comment": comment, "duration_s": parse_seconds(duration, "DURATION")}
+    body = {**matchers, "comment": comment, "duration_s": parse_seconds(duration, "--ttl")}
     added = session.client.post("alert-silences", body=body, all_projects=all_projects)
     session.output.print_result(added, f"Added the silence {added['id']}, until {format_time(added['ends_at'])}.")
 

@@ -29,7 +29,7 @@ _AllocationArgument = Annotated[str, typer.Argument(metavar="ID", help="Allocati
 
 def list_allocations(
     ctx: typer.Context,
-    ended: Annotated[bool, typer.Option("--all", "-a", help="Include the allocations that have ended.")] = False,
+    ended: Annotated[bool, typer.Option("--all", help="Include the allocations that have ended.")] = False,
     limit: Annotated[int, typer.Option(metavar="N", help="The most allocations to list.", min=1, max=1000)] = 50,
 ) -> None:
     """List allocations, newest first."""
@@ -83,7 +83,7 @@ def create_allocation(
     ] = None,
     timeout: Annotated[_Text, typer.Option(metavar="DURATION", help="How long to wait. Defaults to 1m.")] = None,
     duration: Annotated[
-        _Text, typer.Option("--duration", metavar="DURATION", help="How long to hold it. Defaults to 1h.")
+        _Text, typer.Option("--ttl", metavar="DURATION", help="How long to hold it. Defaults to 1h.")
     ] = None,
     providers: Annotated[
         _Texts, typer.Option("--provider", metavar="ID", help="Use one of these providers. Repeatable.")
@@ -129,7 +129,7 @@ def create_allocation(
         {"name": name, "task_type": task_type, "priority": priority},
         {
             "timeout_secs": _parse_seconds(timeout, "--timeout"),
-            "duration_secs": _parse_seconds(duration, "--duration"),
+            "duration_secs": _parse_seconds(duration, "--ttl"),
         },
         {"required_resources": needs, "placement": placement, "preemptible": preemptible},
     )
@@ -141,11 +141,11 @@ def renew_allocation(
     ctx: typer.Context,
     allocation_id: _AllocationArgument,
     duration: Annotated[
-        _Text, typer.Option("--duration", metavar="DURATION", help="Time from now. Defaults to the first duration.")
+        _Text, typer.Option("--ttl", metavar="DURATION", help="Time from now. Defaults to the first duration.")
     ] = None,
 ) -> None:
     """Set a new expiry for an active allocation."""
-    session, body = get_session(ctx), {"duration_secs": _parse_seconds(duration, "--duration")}
+    session, body = get_session(ctx), {"duration_secs": _parse_seconds(duration, "--ttl")}
     found = session.client.post(
         "allocations", _validate(allocation_id), "renew", body=body, within_s=_OWNER_TIMEOUT_S
     )
@@ -167,7 +167,7 @@ def release_allocation(ctx: typer.Context, allocation_id: _AllocationArgument) -
 def _validate(allocation_id: str) -> str:
     if re.fullmatch("[a-z0-9]{1,32}", allocation_id):
         return allocation_id
-    hint = "List allocations with `iarnet allocations ls`."
+    hint = "List allocations with `iarnet providers allocations ls`."
     raise InvalidInput(f"Invalid allocation ID `{allocation_id}`.", where="ID", hint=hint)
 
 

@@ -7,6 +7,7 @@ from rich.text import Text
 
 from iarnet.cli.arguments import (
     AppArgument,
+    AppFilterArgument,
     ComponentsOption,
     CredentialOption,
     FetchOption,
@@ -35,7 +36,7 @@ from iarnet.cli.variables import (
     SecretEnvFileOption,
     parse_variable_options,
 )
-from iarnet.errors import InvalidInput
+from iarnet.errors import NotFound
 from iarnet.models.names import DEFAULT_PROJECT
 from iarnet.models.quantity import format_size
 
@@ -43,14 +44,6 @@ TRAFFIC_COLUMNS = ("requests", "errors", "mean", "p95")
 _STATUS_LOG_LINES = 8
 # `commit` would read as a Git commit, and `serve` does not say what is served.
 _OPERATION_LABELS = {"serve": "configure routes", "commit": "switch traffic"}
-
-_OptionalAppArgument = Annotated[
-    str | None, typer.Argument(metavar="APP", help="Application name.", show_default=False)
-]
-_RevisionsOption = Annotated[
-    bool, typer.Option("--revisions", help="List the application's revisions (rollback targets).")
-]
-_DeploymentsOption = Annotated[bool, typer.Option("--deployments", help="List the deployments of APP or of all.")]
 
 
 def import_app(
@@ -131,26 +124,14 @@ def list_apps(
     return None
 
 
-def show_status(
-    ctx: typer.Context,
-    app: _OptionalAppArgument = None,
-    revisions: _RevisionsOption = False,
-    deployments: _DeploymentsOption = False,
-) -> None:
+def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     """Show the status of an application's components.
 
-    Without APP, list all applications.
+    Without an application, list all applications.
     """
     session = get_session(ctx)
-    if app is None and revisions:
-        hint = "List applications with `iarnet apps`."
-        raise InvalidInput("--revisions requires an application.", where="APP", hint=hint)
     if app is None:
-        return _print_deployments(session, None) if deployments else list_apps(ctx)
-    if revisions:
-        return _print_revisions(session, app)
-    if deployments:
-        return _print_deployments(session, app)
+        return list_apps(ctx)
     found = session.client.get("apps", app)
     domains = session.client.get("communication", "domains", app=app)["domains"]
     usage = session.client.get("apps", app, "usage")
@@ -165,6 +146,41 @@ def show_status(
     _print_missing_backups(session, missing)
     _print_deployment_problems(session, app, found["deployment"] or {})
     return None
+
+
+def list_deployments(ctx: typer.Context, app: AppFilterArgument = None) -> None:
+    """List deployments, newest first."""
+    _print_deployments(get_session(ctx), app)
+
+
+def show_deployment(
+    ctx: typer.Context,
+    app: AppFilterArgument = None,
+    id: Annotated[
+        str | None, typer.Argument(metavar="ID", help="Defaults to the application's last.", show_default=False)
+    ] = None,
+) -> None:
+    """Show a deployment's progress and its failure."""
+    session = get_session(ctx)
+    if not (id or app):
+        ctx.fail("Pass -a APP, or an ID from `iarnet deployments ls`.")
+    found = session.client.get("deployments", id) if id else session.client.get("apps", str(app))["deployment"]
+    if found is None or app not in (None, found["app"]):
+        raise NotFound(f"{app} has no such deployment.", where=str(app), hint="See `iarnet deployments ls`.")
+    if session.output.json:
+        return session.output.print_json(found)
+    session.output.print_text(
+        f"{found['id']}  {found['cause']} {found['status']}  r{found['revision']}  by {found['actor']}"
+    )
+    components = (found["progress"] or {}).get("components", ())
+    if rows := [(each["component"], colorize_status(each["phase"]), each["detail"]) for each in components]:
+        session.output.print_table(("component", "phase", "detail"), rows)
+    return _print_deployment_problems(session, found["app"], found, title="deployment")
+
+
+def list_revisions(ctx: typer.Context, app: AppArgument) -> None:
+    """List the revisions to which an application can roll back."""
+    _print_revisions(get_session(ctx), app)
 
 
 def show_plan(
@@ -254,7 +270,7 @@ def _print_missing_backups(session: CliSession, missing: list[dict[str, Any]]) -
     for each in missing:
         name = each["name"]
         data = f"the resource {name}" if each["is_resource"] else f"the data in {', '.join(each['volumes'])}"
-        schedule = "" if each["is_scheduled"] else f", and `iarnet backups schedule {name}` for daily ones"
+        schedule = "" if each["is_scheduled"] else f", and `iarnet backups schedules set {name}` for daily ones"
         session.output.print_text(
             f"warning: There is no backup of {data}. Run `iarnet backups create {name}`{schedule}.", style="yellow"
         )
@@ -315,11 +331,13 @@ def _print_domains(session: CliSession, domains: list[dict[str, Any]]) -> None:
         )
 
 
-def _print_deployment_problems(session: CliSession, app: str, deployment: dict[str, Any]) -> None:
+def _print_deployment_problems(
+    session: CliSession, app: str, deployment: dict[str, Any], *, title: str = "last deployment"
+) -> None:
     failure = deployment.get("failure")
     if failure:
         summary = prefix_with_component_name(failure["component"], failure["message"])
-        session.output.print_text(f"last deployment failed: {summary}  [{failure['code']}]", style="red")
+        session.output.print_text(f"{title} failed: {summary}  [{failure['code']}]", style="red")
         if (omitted := len(failure["log"]) - _STATUS_LOG_LINES) > 0:
             session.output.print_text(
                 f"  | ({omitted} earlier lines omitted; see `{_log_command(app, failure)}`)", style="dim"
@@ -389,7 +407,7 @@ def _print_deployments(session: CliSession, app: str | None) -> None:
 
 def _log_command(app: str, failure: dict[str, Any]) -> str:
     if failure["code"] == "BuildFailed":
-        return f"iarnet logs {app} {failure['component']} --build"
+        return f"iarnet logs {app} -c {failure['component']} --build"
     return f"iarnet logs {app}"
 
 

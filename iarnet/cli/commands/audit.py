@@ -74,7 +74,9 @@ def verify_records(
     ] = None,
     checkpoint: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", exists=True, dir_okay=False, help="The output of `iarnet audit checkpoint`."),
+        typer.Option(
+            metavar="FILE", exists=True, dir_okay=False, help="The output of `iarnet admin audit checkpoint`."
+        ),
     ] = None,
 ) -> None:
     """Check that no audit record was changed or removed.
@@ -127,7 +129,7 @@ def _read_checkpoint(file: Path) -> "AuditCheckpoint":
     try:
         return AuditCheckpoint.model_validate_json(file.read_bytes())
     except ValueError:
-        hint = "Use a file with the output of `iarnet audit checkpoint`."
+        hint = "Use a file with the output of `iarnet admin audit checkpoint`."
         raise InvalidInput("The file is not a checkpoint.", where=str(file), hint=hint) from None
 
 

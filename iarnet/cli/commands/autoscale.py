@@ -20,7 +20,7 @@ def list_autoscalers(ctx: typer.Context, app: AppArgument) -> None:
     session = get_session(ctx)
     found = session.client.get("apps", validate_app_name(app), "autoscalers")
     if session.output.json or not found["autoscalers"]:
-        return session.output.print_result(found, "No autoscalers. Add one with `iarnet autoscale set`.")
+        return session.output.print_result(found, "No autoscalers. Add one with `iarnet apps autoscale set`.")
     return _print_autoscalers(session, found["autoscalers"])
 
 
@@ -85,7 +85,7 @@ def remove_autoscaler(ctx: typer.Context, app: AppArgument, component: Component
     session.client.delete("apps", validate_app_name(app), "autoscalers", validate_component_name(component))
     text = (
         f"Removed the autoscaler of {component}. Its replicas stay until the next deployment. "
-        f"Set them with `iarnet scale {app} {component}=N`."
+        f"Set them with `iarnet scale -a {app} {component}=N`."
     )
     session.output.print_result({"app": app, "component": component, "removed": True}, text)
 

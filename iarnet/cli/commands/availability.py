@@ -13,7 +13,7 @@ _COLUMNS = ("by time", "worst case", "down", "unobserved", "stopped", "by reques
 _AppArgument = Annotated[str | None, typer.Argument(metavar="APP", help="Application name.", show_default=False)]
 _WindowOption = Annotated[
     Literal["1h", "24h", "7d", "30d"],
-    typer.Option("--window", metavar="WINDOW", help="Report on the last 1h, 24h, 7d or 30d."),
+    typer.Option("--since", metavar="AGE", help="Report on the last 1h, 24h, 7d or 30d."),
 ]
 
 

@@ -1,4 +1,4 @@
-"""The `backups targets`, `backups schedule` and `backups schedules` commands."""
+"""The `backups targets` and `backups schedules ls` commands."""
 
 from typing import Annotated, Any
 
@@ -11,6 +11,9 @@ from iarnet.errors import InvalidInput
 from iarnet.models.project import DEFAULT_PROJECT
 
 _TargetArgument = Annotated[str, typer.Argument(metavar="TARGET", help="The target's name.", show_default=False)]
+_OwnerArgument = Annotated[
+    str, typer.Argument(metavar="APP", help="An application or a resource.", show_default=False)
+]
 _NodeOption = Annotated[bool, typer.Option("--node", help="Of the node's own backup, which has its store and keys.")]
 _SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps", "verifies")
 _SCHEDULE_FIELDS = ("every_hours", "at", "target", "verify_every_days")
@@ -58,7 +61,9 @@ def add_target(
     backups = session.client.get("backups")["backups"]
     if count := sum((each["project"], each["target"]) == (added["project"], name) for each in backups):
         session.output.print_note(f"Backups found in it: {count}. List them with `iarnet backups ls`.")
-    session.output.print_note(f"The target has its own copy of the key. Delete this one: `iarnet secrets rm {key}`.")
+    session.output.print_note(
+        f"The target has its own copy of the key. Delete this one: `iarnet env secrets rm {key}`."
+    )
 
 
 def remove_target(ctx: typer.Context, name: _TargetArgument, yes: YesOption = False) -> None:
@@ -85,7 +90,7 @@ def list_schedules(ctx: typer.Context) -> None:
         *found["schedules"],
     ]
     if session.output.json or not schedules:
-        return session.output.print_result(found, "No schedules. Set one with `iarnet backups schedule NAME`.")
+        return session.output.print_result(found, "No schedules. Set one with `iarnet backups schedules set NAME`.")
     projects = [each["project"] for each in schedules]
     session.output.print_project_table(_SCHEDULE_COLUMNS, map(_row, schedules), projects)
     for each in found["node_schedules"]:
@@ -97,9 +102,7 @@ def list_schedules(ctx: typer.Context) -> None:
 
 def set_schedule(
     ctx: typer.Context,
-    name: Annotated[
-        str, typer.Argument(metavar="NAME", help="An application or a resource.", show_default=False)
-    ] = "",
+    name: _OwnerArgument = "",
     node: _NodeOption = False,
     every: Annotated[int | None, typer.Option(metavar="HOURS", help="Hours between backups; at first 24.")] = None,
     at: Annotated[str | None, typer.Option(metavar="HH:MM", help="The time of one backup, in UTC.")] = None,
@@ -111,24 +114,38 @@ def set_schedule(
     keep_daily: Annotated[int | None, typer.Option(metavar="N", help="Keep one backup for each of N days.")] = None,
     keep_weekly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N weeks.")] = None,
     keep_monthly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N months.")] = None,
-    off: Annotated[bool, typer.Option("--off", help="Make no more backups. The existing ones stay.")] = False,
 ) -> None:
     """Back up an application, a resource or the node regularly.
 
     Options that are not given keep their values.
     """
-    session = get_session(ctx)
-    if node == bool(name) or (node and not target):
-        hint = "Run `iarnet backups schedule NAME`, or `iarnet backups schedule --node --target TARGET`."
-        raise InvalidInput("A schedule needs either a name, or --node with a target.", where="NAME", hint=hint)
     if node and verify_every is not None:
         hint = "Leave it out. Each backup of the node is read back and compared with its checksum."
         raise InvalidInput("--verify-every does not apply to the node.", where="--verify-every", hint=hint)
-    current = _fetch_node_schedule(session, target) if node else _fetch_schedule(session, name)
     given = _drop_unset({"every_hours": every, "at": at, "target": target, "verify_every_days": verify_every})
     kept = _drop_unset({"last": keep_last, "daily": keep_daily, "weekly": keep_weekly, "monthly": keep_monthly})
+    _save_schedule(get_session(ctx), name, node=node, given=given | {"enabled": True}, kept=kept)
+
+
+def remove_schedule(
+    ctx: typer.Context, name: _OwnerArgument = "", node: _NodeOption = False, target: TargetOption = None
+) -> None:
+    """Stop scheduled backups, and keep the existing ones."""
+    _save_schedule(
+        get_session(ctx), name, node=node, given=_drop_unset({"enabled": False, "target": target}), kept={}
+    )
+
+
+def _save_schedule(
+    session: CliSession, name: str, *, node: bool, given: dict[str, Any], kept: dict[str, Any]
+) -> None:
+    target = given.get("target")
+    if node == bool(name) or (node and not target):
+        hint = "Pass -a APP, or --node --target TARGET."
+        raise InvalidInput("A schedule needs either a name, or --node with a target.", where="APP", hint=hint)
+    current = _fetch_node_schedule(session, target) if node else _fetch_schedule(session, name)
     body = {field: current[field] for field in _SCHEDULE_FIELDS if field in current} | given
-    body |= {"enabled": not off, "retention": current.get("retention", {}) | kept}
+    body |= {"retention": current.get("retention", {}) | kept}
     if node:
         return _save_node_schedule(session, body.pop("target"), body)
     saved = session.client.put("backup-schedules", name, body=body)

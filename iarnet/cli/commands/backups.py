@@ -6,19 +6,18 @@ from typing import Annotated, Any
 
 import typer
 
+from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name, validate_component_name
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import wait_for_run
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Cancelled, ConfirmationRequired, IarnetError, NotFound, error_from_details
 
-NameArgument = Annotated[
-    str, typer.Argument(metavar="NAME", help="An application or a resource.", show_default=False)
-]
+NameArgument = Annotated[str, typer.Argument(metavar="APP", help="An application or a resource.", show_default=False)]
 TargetOption = Annotated[str | None, typer.Option("--target", metavar="TARGET", help="Where to store the backups.")]
 _IdArgument = Annotated[str, typer.Argument(metavar="BACKUP", help="Its ID.", show_default=False)]
 _ComponentsOption = Annotated[
-    list[str] | None, typer.Option("--component", metavar="COMPONENT", help="Only this component. Repeatable.")
+    list[str] | None, typer.Option("--component", "-c", metavar="COMPONENT", help="Only this component. Repeatable.")
 ]
 _COLUMNS = ("id", "name", "created", "cause", "target", "size", "status", "verified")
 _CHECKS = {
@@ -35,7 +34,7 @@ _DELETION_WAIT_S, _POLL_INTERVAL_S = 120.0, 0.5
 def list_backups(
     ctx: typer.Context,
     name: Annotated[
-        str, typer.Argument(metavar="NAME", help="List only this application's or resource's.", show_default=False)
+        str, typer.Argument(metavar="APP", help="List only this application's or resource's.", show_default=False)
     ] = "",
     refresh: Annotated[
         bool, typer.Option("--refresh", help="First look for other nodes' backups in the targets.")
@@ -46,6 +45,8 @@ def list_backups(
     if refresh:
         session.client.post("backup-targets", "scan", within_s=_SCAN_TIMEOUT_S)
     found = session.client.get("backups", app=validate_app_name(name) if name else None)
+    if not found["backups"]:
+        require_known_app(session, name)
     if session.output.json or not found["backups"]:
         return session.output.print_result(found, "No backups. Make one with `iarnet backups create NAME`.")
     projects = [backup["project"] for backup in found["backups"]]
@@ -188,7 +189,7 @@ def format_time(timestamp: str | None) -> str:
 def _wait(session: CliSession, started: dict[str, Any], action: str) -> None:
     """Wait for a run, and raise the error that it failed with."""
     run, app = started["run"], started["app"]
-    session.output.print_note(f"{action}. It continues after Ctrl+C; `iarnet cancel {app}` cancels it.")
+    session.output.print_note(f"{action}. It continues after Ctrl+C; `iarnet deployments cancel {app}` cancels it.")
     progress = wait_for_run(session, run)
     if progress["status"] == "cancelled":
         raise Cancelled("It was cancelled.", where=app, hint=f"See `iarnet backups ls {app}`.")

@@ -24,7 +24,7 @@ def list_bindings(ctx: typer.Context, app: AppArgument) -> None:
     session = get_session(ctx)
     found = session.client.get("apps", validate_app_name(app), "bindings")
     if session.output.json or not found["bindings"]:
-        return session.output.print_result(found, f"No bindings. Add one with `iarnet resources bind NAME {app}`.")
+        return session.output.print_result(found, f"No bindings. Add one with `iarnet resources bind -a {app} NAME`.")
     rows = [
         (b["resource"], colorize_status(b["state"]), ", ".join(b["components"]), _describe_effect(b), b["message"])
         for b in found["bindings"]

@@ -106,7 +106,7 @@ def _select_members(
         raise ConfirmationRequired(
             f"The old CA's key could have created or promoted these nodes: {', '.join(unconfirmed)}.",
             where="members",
-            hint="Compare each ID and role with `iarnet network status` on that machine. Then pass --keep ID or "
+            hint="Compare each ID and role with `iarnet network show` on that machine. Then pass --keep ID or "
             "--exclude ID for each, or --exclude-unconfirmed for the rest.",
         )
     return [node for node in nodes.values() if decide(node) == "keep"]
@@ -131,7 +131,7 @@ def _rotate(session: CliSession, kept: Sequence[_Node]) -> None:
             raise NodeUnreachable(
                 f"The CA was rotated, but these running members have no new certificate yet: {', '.join(late)}.",
                 where=status["join_address"],
-                hint="They keep trying. Check that they reach this join address, and `iarnet network status` there.",
+                hint="They keep trying. Check that they reach this join address, and `iarnet network show` there.",
             )
         time.sleep(_POLL_INTERVAL_S)
         status = session.client.get("network")

@@ -1,5 +1,6 @@
 """Commands that change an application. Each starts a run and follows it unless `--detach` is specified."""
 
+import re
 from contextlib import suppress
 from typing import Annotated, Any
 
@@ -7,6 +8,7 @@ import typer
 
 from iarnet.cli.arguments import (
     AppArgument,
+    ComponentOption,
     ComponentsOption,
     CredentialOption,
     DetachOption,
@@ -35,6 +37,7 @@ from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.published_addresses import format_published_address
 from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.suggestions import IMAGE_ADVICE
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.cli.variables import (
     ComposeFileOption,
@@ -43,8 +46,10 @@ from iarnet.cli.variables import (
     SecretEnvFileOption,
     parse_variable_options,
 )
-from iarnet.errors import ConfirmationRequired, IarnetError, InvalidInput
+from iarnet.errors import ConfirmationRequired, Forbidden, IarnetError, InvalidInput
 from iarnet.models.variables import ALL_COMPONENTS
+
+_IMAGE = re.compile(r"[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*|@sha256:\w+)")
 
 
 def deploy_app(
@@ -82,6 +87,8 @@ def deploy_app(
     A repository URL or local path is imported first.
     """
     session = get_session(ctx)
+    if _IMAGE.fullmatch(app) and not (session.cwd / app).is_dir():
+        raise InvalidInput(f"{app} is an image, not a repository.", where=app, hint=IMAGE_ADVICE)
     body = {
         **parse_overrides(session, app, settings, secrets),
         **parse_variable_options(session, env, env_files, secret_env_files, compose_files),
@@ -208,9 +215,7 @@ def scale_app(
 def restart_app(
     ctx: typer.Context,
     app: AppArgument,
-    component: Annotated[
-        str | None, typer.Argument(metavar="COMPONENT", help="Defaults to all components.", show_default=False)
-    ] = None,
+    component: ComponentOption = None,
     detach: DetachOption = False,
 ) -> None:
     """Restart an application or component with a rolling update.
@@ -232,24 +237,19 @@ def delete_app(
 ) -> None:
     """Delete an application.
 
-    Its volumes are kept unless --delete-data is specified.
+    Its volumes are kept unless --delete-data is specified. A deployer can delete only an application that has never
+    been deployed.
     """
     session = get_session(ctx)
     confirm_action(session, f"Delete {app}{' and all its data' if delete_data else ''}?", yes=yes)
-    run = session.client.delete(
-        "apps", validate_app_name(app), keep_data=not delete_data, keep_containers=keep_containers or None
-    )
-    report_outcome(session, app, "delete", run, detach=detach)
-
-
-def discard_app(ctx: typer.Context, app: AppArgument, yes: YesOption = False, detach: DetachOption = False) -> None:
-    """Delete an application that was never deployed.
-
-    Unlike `iarnet delete`, this needs only the role deployer.
-    """
-    session = get_session(ctx)
-    confirm_action(session, f"Discard {app}?", yes=yes)
-    run = session.client.post("apps", validate_app_name(app), "discard")
+    try:
+        run = session.client.delete(
+            "apps", validate_app_name(app), keep_data=not delete_data, keep_containers=keep_containers or None
+        )
+    except Forbidden:
+        if delete_data or session.client.get("apps", app)["revision"]:
+            raise
+        run = session.client.post("apps", app, "discard")
     report_outcome(session, app, "delete", run, detach=detach)
 
 
@@ -282,7 +282,7 @@ def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any]
     """Follow a change unless `detach` is set, and print its result. Raises the error that it failed with."""
     if detach:
         return session.output.print_result(
-            run, f"Started {run['workflow_id']}. Follow it with `iarnet events {app} -f`."
+            run, f"Started {run['workflow_id']}. Follow it with `iarnet apps events {app} -f`."
         )
     try:
         outcome = follow_run(session, run)

@@ -80,7 +80,7 @@ def create_claim(
 
 def list_claims(
     ctx: typer.Context,
-    show_all: Annotated[bool, typer.Option("--all", "-a", help="Include claims that have ended.")] = False,
+    show_all: Annotated[bool, typer.Option("--all", help="Include claims that have ended.")] = False,
 ) -> None:
     """List claims, newest first."""
     session = get_session(ctx)

@@ -77,7 +77,7 @@ def show_diff(
 def save_files(
     ctx: typer.Context,
     app: AppArgument,
-    message: Annotated[str, typer.Option("--message", "-m", metavar="TEXT", help="The commit message.")],
+    message: Annotated[str, typer.Option("--message", metavar="TEXT", help="The commit message.")],
     files: Annotated[
         list[str] | None,
         typer.Argument(
@@ -87,7 +87,7 @@ def save_files(
         ),
     ] = None,
     deleted: Annotated[
-        list[str] | None, typer.Option("--delete", metavar="PATH", help="Delete a file. Repeatable.")
+        list[str] | None, typer.Option("--remove-file", metavar="PATH", help="Delete a file. Repeatable.")
     ] = None,
     parent: Annotated[
         str,
@@ -104,11 +104,13 @@ def save_files(
         *({"path": p, "text": None} for p in deleted or ()),
     ]
     if not edits:
-        raise InvalidInput("There is nothing to save.", where="PATH", hint="Name a file, or pass --delete PATH.")
+        raise InvalidInput("There is nothing to save.", where="PATH", hint="Name a file, or pass --remove-file PATH.")
     branch = session.client.get("apps", validate_app_name(app), "edits")
     parent = parent or branch["head"] or session.client.get("apps", app, "files", limit=1)["commit"]
     saved = session.client.post("apps", app, "edits", body={"parent": parent, "message": message, "files": edits})
-    session.output.print_result(saved, f"Saved {saved['commit'][:12]}. Deploy it with `iarnet code deploy {app}`.")
+    session.output.print_result(
+        saved, f"Saved {saved['commit'][:12]}. Deploy it with `iarnet apps code deploy {app}`."
+    )
 
 
 def list_edits(ctx: typer.Context, app: AppArgument) -> None:
@@ -174,7 +176,7 @@ def _read_edit(session: CliSession, argument: str) -> dict[str, str]:
 def _get_branch(session: CliSession, app: str) -> dict[str, Any]:
     branch: dict[str, Any] = session.client.get("apps", validate_app_name(app), "edits")
     if branch["head"] is None:
-        hint = f"Save a file with `iarnet code save {app} PATH --message TEXT`."
+        hint = f"Save a file with `iarnet apps code save -a {app} PATH --message TEXT`."
         raise NotFound(f"Application {app!r} has no edits.", where=app, hint=hint)
     return branch
 

@@ -1,20 +1,51 @@
-"""The `console` command."""
+"""The `open` command."""
+
+from typing import Annotated
 
 import typer
 
-from iarnet.cli.session import get_session
+from iarnet.cli.arguments import ComponentOption, validate_app_name
+from iarnet.cli.browser import open_in_browser
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import NotFound
 from iarnet.runtime.console_link import format_sign_in_link
 
 
-def print_sign_in_link(ctx: typer.Context) -> None:
-    """Print the sign-in link of the web console.
+def open_app(
+    ctx: typer.Context,
+    app: Annotated[str | None, typer.Argument(metavar="APP", help="Application name.", show_default=False)] = None,
+    component: ComponentOption = None,
+    node: Annotated[bool, typer.Option("--console", help="Open the node's web console instead.")] = False,
+) -> None:
+    """Open an application or the console, and print its URL.
 
-    The link contains the API token, so keep it secret. After `iarnet login` with a password or single sign-on, it
-    contains none, and the console asks you to sign in.
+    The console's link contains the API token, so keep it secret. After `iarnet login` with a password or single
+    sign-on, it contains none, and the console asks you to sign in.
     """
     session = get_session(ctx)
+    if node == bool(app) or (node and component):
+        ctx.fail("Use either `iarnet open -a APP` or `iarnet open --console`.")
+    url = _fetch_app_url(session, app, component) if app else _fetch_sign_in_link(session)
+    session.output.print_result({"url": url}, url)
+    open_in_browser(session, url)
+
+
+def _fetch_app_url(session: CliSession, app: str, component: str | None) -> str:
+    """Prefer a domain to a published port, and a web component to others."""
+    found = session.client.get("apps", validate_app_name(app))
+    domains = session.client.get("communication", "domains", app=app)["domains"]
+    web = {each["name"] for each in found["components"] if each["kind"] == "web"}
+    urls: list[tuple[str, str]] = [(each["component"], each["url"]) for each in domains if not each["redirect_to"]]
+    for name, url in sorted([*urls, *found["addresses"].items()], key=lambda each: each[0] not in web):
+        if component in (None, name) and url.startswith("http") and "*" not in url:
+            return str(url)
+    subject = f"{app}/{component}" if component else app
+    hint = f"Check `iarnet status {app}`, or add a domain with `iarnet domains create -a {app} DOMAIN COMPONENT`."
+    raise NotFound(f"{subject} has no HTTP address.", where=subject, hint=hint)
+
+
+def _fetch_sign_in_link(session: CliSession) -> str:
     client = session.client
     # A link with a wrong token or to a stopped node would fail only in the browser.
     client.get("node")
-    link = f"{client.address}/ui/" if client.session else format_sign_in_link(client.address, client.token)
-    session.output.print_result({"url": link}, link)
+    return f"{client.address}/ui/" if client.session else format_sign_in_link(client.address, client.token)

@@ -66,7 +66,9 @@ def show_costs(
     output.print_note(f"Usage {period}.")
     output.print_table((*subjects, *_AMOUNTS.values(), *owner_columns), rows)
     if report["row_count"] > limit:
-        output.print_note(f"Showing {limit} of {report['row_count']} rows. `iarnet costs export` has all of them.")
+        output.print_note(
+            f"Showing {limit} of {report['row_count']} rows. `iarnet admin costs export` has all of them."
+        )
     if unpriced := report["unpriced_providers"]:
         output.print_note(f"Usage without prices on {', '.join(unpriced[:10])}. {report['hint']}")
     return None
@@ -83,7 +85,7 @@ def export_costs(
     query = {"by": _require_grouping(by), **_parse_period(month, since, until)}
     session = get_session(ctx)
     if session.output.json:
-        raise InvalidInput("The export is always CSV.", where="--json", hint="Use `iarnet costs --json`.")
+        raise InvalidInput("The export is always CSV.", where="--json", hint="Use `iarnet admin costs --json`.")
     sys.stdout.buffer.write(session.client.download("costs", "export", **query))
     sys.stdout.buffer.flush()
 

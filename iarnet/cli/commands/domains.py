@@ -24,7 +24,8 @@ from iarnet.errors import InvalidInput, NotFound
 _COLUMNS = ("url", "target", "certificate", "state", "expires", "details")
 _CERTIFICATE_TIMEOUT_S, _POLL_INTERVAL_S = 60.0, 0.3
 _UNTRUSTED_CA_NOTE = (
-    "Browsers will show a warning until they trust the internal CA. Export it with `iarnet ca > iarnet-ca.pem`."
+    "Browsers will show a warning until they trust the internal CA. "
+    "Export it with `iarnet domains ca > iarnet-ca.pem`."
 )
 
 _DomainArgument = Annotated[
@@ -39,7 +40,7 @@ def list_domains(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     if session.output.json:
         return session.output.print_json({"domains": found})
     if not found:
-        return session.output.print_text("No domains. Add one with `iarnet domains add DOMAIN APP COMPONENT`.")
+        return session.output.print_text("No domains. Add one with `iarnet domains create -a APP DOMAIN COMPONENT`.")
     return session.output.print_table(_COLUMNS, [_row(d) for d in found])
 
 
@@ -112,7 +113,7 @@ def _certificate_kind(cert: Path | None, key: Path | None, *, acme: bool, http_o
     selected = [name for name, is_set in (("uploaded", cert or key), ("acme", acme), ("none", http_only)) if is_set]
     if len(selected) > 1:
         hint = "Use only one of --cert with --key, --acme and --http-only."
-        raise InvalidInput("Conflicting certificate options.", where="domains add", hint=hint)
+        raise InvalidInput("Conflicting certificate options.", where="domains create", hint=hint)
     return selected[0] if selected else "internal"
 
 

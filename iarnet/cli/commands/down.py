@@ -19,7 +19,7 @@ def stop_node(
 ) -> None:
     """Stop the node on this machine.
 
-    Applications keep running; stop one with `iarnet stop APP`. Unfinished work resumes at the next `iarnet up`.
+    Applications keep running; stop one with `iarnet apps stop APP`. Unfinished work resumes at the next `iarnet up`.
     """
     from workers.process.data_directory import find_lock_holder
 
@@ -55,7 +55,7 @@ def _terminate(pid: int, directory: Path) -> None:
         process = psutil.Process(pid)
         if any(each.path == lock for each in process.open_files()):
             if "restore" in process.cmdline():
-                hint = "Wait for `iarnet node restore` to finish."
+                hint = "Wait for `iarnet node backup restore` to finish."
                 raise Conflict("The data directory is being restored.", where=str(directory), hint=hint)
             return process.terminate()
     except psutil.AccessDenied:

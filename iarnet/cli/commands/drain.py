@@ -119,7 +119,9 @@ def _report_outcome(session: CliSession, drain: dict[str, Any], to: str) -> None
     left = [*(each["app"] for each in rest["moves"]), *(each["name"] for each in rest["remaining"])]
     text = f"{provider} is cordoned, but still has {', '.join(left)}." if left else f"Drained {provider}."
     for move in (each for each in session.client.get("moves")["moves"] if each["spare_copy"] == provider):
-        text += f"\nThe old volumes of {move['app']} stay until you run `iarnet moves confirm {move['app']}`."
+        text += (
+            f"\nThe old volumes of {move['app']} stay until you run `iarnet volumes moves confirm -a {move['app']}`."
+        )
     session.output.print_result({"moves": drain["moves"], "plan": rest}, text)
     if left:
         raise typer.Exit(EXIT_FAILED)

@@ -15,7 +15,7 @@ _ComponentOption = Annotated[
     str | None,
     typer.Option("--component", "-c", metavar="NAME", help="Change this component instead of the application."),
 ]
-_SecretOption = Annotated[bool, typer.Option("--secret", help="Store the values encrypted, and never show them.")]
+_SecretOption = Annotated[bool, typer.Option("--sensitive", help="Store the values encrypted, and never show them.")]
 
 
 def list_variables(ctx: typer.Context, app: AppArgument) -> None:
@@ -23,7 +23,7 @@ def list_variables(ctx: typer.Context, app: AppArgument) -> None:
     session = get_session(ctx)
     found = session.client.get("apps", validate_app_name(app), "env")
     if session.output.json or not found["variables"]:
-        return session.output.print_result(found, f"No variables. Set one with `iarnet env set {app} NAME=VALUE`.")
+        return session.output.print_result(found, f"No variables. Set one with `iarnet env set -a {app} NAME=VALUE`.")
     rows = [
         (v["name"], "(secret)" if v["secret"] else v["value"], _describe_scope(v), v["state"])
         for v in found["variables"]
@@ -56,7 +56,7 @@ def set_variables(
     if len(variables) == 1 and is_variable_name(variables[0]):
         values = {variables[0]: _read_value_file(session, from_file) if from_file else read_secret_value(session)}
     elif from_file:
-        hint = f"Use `iarnet env set {app} NAME --from-file FILE`, or `iarnet env import` for an env file."
+        hint = f"Use `iarnet env set -a {app} NAME --from-file FILE`, or `iarnet env import` for an env file."
         raise InvalidInput("--from-file needs a single name without a value.", where="--from-file", hint=hint)
     else:
         values = parse_assignments(variables, "NAME=VALUE")

@@ -15,11 +15,11 @@ from iarnet.cli.arguments import (
     validate_app_name,
 )
 from iarnet.cli.commands.backups import format_time
-from iarnet.cli.commands.changes import report_outcome
+from iarnet.cli.commands.changes import delete_app, report_outcome
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session
-from iarnet.errors import InvalidInput
+from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.quantity import format_uptime, parse_duration
 
 _PreviewArgument = Annotated[
@@ -79,8 +79,23 @@ def create_environment(
     }
     run = session.client.post("apps", validate_app_name(app), "environments", body=body)
     follow_run(session, run)
-    _report_withheld(session, run["app"], f"Set its own values with `iarnet env set {run['app']}`.")
+    _report_withheld(session, run["app"], f"Set its own values with `iarnet env set -a {run['app']}`.")
     session.output.print_result(run, f"Created {run['app']}. Deploy it with `iarnet deploy {run['app']}`.")
+
+
+def remove_environment(
+    ctx: typer.Context,
+    app: AppArgument,
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Such as staging.", show_default=False)],
+    yes: YesOption = False,
+) -> None:
+    """Delete an environment, and keep its volumes."""
+    found = get_session(ctx).client.get("apps", validate_app_name(app), "environments")
+    others = (each for each in found["environments"] if each["app"] != found["base"] and each["kind"] != "preview")
+    if not (target := next((each["app"] for each in others if name in (each["name"], each["app"])), None)):
+        hint = f"List them with `iarnet environments ls {app}`. `iarnet apps rm` deletes the application itself."
+        raise NotFound(f"{app} has no additional environment {name}.", where=name, hint=hint)
+    delete_app(ctx, target, yes=yes)
 
 
 def promote_environment(
@@ -108,7 +123,7 @@ def promote_environment(
     if target is None:
         target = _fetch_base(session, source)
     if target == source:
-        hint = "Name an environment, such as `iarnet promote shop-staging`, or the target with --to."
+        hint = "Name an environment, such as `iarnet environments promote shop-staging`, or the target with --to."
         raise InvalidInput(f"{source} cannot be promoted to itself.", where=source, hint=hint)
     body = {
         "source": validate_app_name(source),
@@ -126,7 +141,7 @@ def list_previews(ctx: typer.Context, app: AppArgument) -> None:
     found = session.client.get("apps", validate_app_name(app), "environments")
     previews = [each for each in found["environments"] if each["kind"] == "preview"]
     if session.output.json or not previews:
-        hint = f"No previews. Create one with `iarnet previews create {found['base']} BRANCH`."
+        hint = f"No previews. Create one with `iarnet environments previews create -a {found['base']} BRANCH`."
         return session.output.print_result({"previews": previews}, hint)
     rows = [
         (p["app"], colorize_status(p["status"]), p["ref"], format_time(p["expires_at"]), " ".join(p["urls"]))
@@ -151,7 +166,10 @@ def create_preview(
     body = {"branch": branch, "ttl_s": _parse_ttl(ttl)}
     run = session.client.post("apps", validate_app_name(app), "previews", body=body)
     # First, because a missing variable may fail the deployment.
-    hint = f"To pass one on, run `iarnet previews configure {app}` with --inherit-variable or --inherit-secret."
+    hint = (
+        f"To pass one on, run `iarnet environments preview-policy set {app}` with --inherit-variable or "
+        "--inherit-secret."
+    )
     _report_withheld(session, run["app"], hint)
     report_outcome(session, run["app"], "deploy", run, detach=detach)
     if not session.output.json:
@@ -164,7 +182,7 @@ def create_preview(
 def extend_preview(
     ctx: typer.Context,
     preview: _PreviewArgument,
-    ttl: Annotated[str, typer.Argument(metavar="DURATION", help="From now, such as 2d.", show_default=False)],
+    ttl: Annotated[str, typer.Option(metavar="DURATION", help="From now, such as 2d.", show_default=False)],
 ) -> None:
     """Set the time until a preview is deleted."""
     session = get_session(ctx)
@@ -179,7 +197,12 @@ def remove_preview(ctx: typer.Context, preview: _PreviewArgument, yes: YesOption
     confirm_action(session, f"Delete {validate_app_name(preview)} and all its data?", yes=yes)
     base = _fetch_base(session, preview)
     found = session.client.delete("apps", base, "previews", preview)
-    session.output.print_result(found, f"Deleting {preview}. Check it with `iarnet previews ls {base}`.")
+    session.output.print_result(found, f"Deleting {preview}. Check it with `iarnet environments previews ls {base}`.")
+
+
+def show_preview_policy(ctx: typer.Context, app: AppArgument) -> None:
+    """Show the policy for previews."""
+    configure_previews(ctx, app)
 
 
 def configure_previews(
@@ -214,7 +237,7 @@ def configure_previews(
         typer.Option(metavar="KIND", help="What a preview gets for each bound resource: none, empty or backup."),
     ] = None,
 ) -> None:
-    """Show or change the policy for previews.
+    """Change the policy for previews.
 
     Options that are not specified keep their values. An empty value clears a list.
     """

@@ -1,34 +1,51 @@
 """The `events` command."""
 
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Annotated, Any
 
 import typer
 from rich.text import Text
 
-from iarnet.cli.arguments import FollowOption, validate_app_name
+from iarnet.cli.arguments import AppArgument, FollowOption, parse_time, validate_app_name
 from iarnet.cli.output import replace_control_characters
 from iarnet.cli.session import CliSession, get_session
+
+_SinceOption = Annotated[str | None, typer.Option(metavar="TIME", help="From this time or age, such as 2h.")]
+_AfterOption = Annotated[int, typer.Option(metavar="ID", help="Resume after the event with this ID.", min=0)]
 
 
 def show_events(
     ctx: typer.Context,
-    app: Annotated[
-        str | None,
-        typer.Argument(metavar="APP", help="Application name. Omit it for the events of peers.", show_default=False),
-    ] = None,
+    app: AppArgument,
     follow: FollowOption = False,
-    after: Annotated[int, typer.Option(metavar="ID", help="Show only events after this ID.", min=0)] = 0,
+    since: _SinceOption = None,
+    after: _AfterOption = 0,
 ) -> None:
-    """Show the events of an application or of peers, oldest first.
+    """Show an application's events, oldest first.
 
     With --json, print one JSON object per line.
     """
-    session = get_session(ctx)
-    if app is not None:
-        validate_app_name(app)
-    path = ("node", "events") if app is None else ("apps", app, "events")
+    _print_events(
+        get_session(ctx), ("apps", validate_app_name(app), "events"), follow=follow, since=since, after=after
+    )
+
+
+def show_peer_events(
+    ctx: typer.Context, follow: FollowOption = False, since: _SinceOption = None, after: _AfterOption = 0
+) -> None:
+    """Show the events of peers, oldest first.
+
+    With --json, print one JSON object per line.
+    """
+    _print_events(get_session(ctx), ("node", "events"), follow=follow, since=since, after=after)
+
+
+def _print_events(session: CliSession, path: tuple[str, ...], *, follow: bool, since: str | None, after: int) -> None:
+    start = datetime.fromisoformat(parse_time(since, "--since")) if since else None
     for event in _fetch_events(session, path, after, follow):
+        if start and datetime.fromisoformat(event["time"]) < start:
+            continue
         if session.output.json:
             session.output.print_json_line(event)
             continue

@@ -19,19 +19,23 @@ def exec_command(
         list[str], typer.Argument(metavar="COMMAND...", help="Command and its arguments.", show_default=False)
     ],
     stdin: Annotated[bool, typer.Option("--stdin", "-i", help="Pass standard input to the command.")] = False,
+    tty: Annotated[
+        bool | None,
+        typer.Option(
+            "--tty/--no-tty", "-t/-T", help="Allocate a TTY. The default in a terminal.", show_default=False
+        ),
+    ] = None,
     instance: Annotated[
         str | None, typer.Option(metavar="NAME", help="Instance to use. Defaults to the first running one.")
     ] = None,
 ) -> None:
     """Run a command in a component's instance.
 
-    Exits with the command's exit code. In a terminal, a TTY is allocated: `iarnet exec shop web sh`. All arguments
-    after COMPONENT belong to the command, so put global options before `exec`.
+    Exits with the command's exit code. In a terminal, a TTY is allocated: `iarnet exec -a shop web sh`. Put options
+    before COMMAND.
     """
     session = get_session(ctx)
     path = ("apps", validate_app_name(app), "components", validate_component_name(component), "exec")
-    if command[0] == "--" and len(command) > 1:  # accept the `kubectl exec` syntax
-        command = command[1:]
     target = {"command": command} | ({"instance": instance} if instance else {})
     if session.output.json:
         result = session.client.post(*path, body=target, within_s=_EXEC_TIMEOUT_S)
@@ -40,7 +44,9 @@ def exec_command(
     # Imported lazily: only this path needs the WebSocket library.
     from iarnet.cli.exec_terminal import attach_terminal
 
-    terminal = sys.stdin.isatty() and sys.stdout.isatty()
+    terminal = tty is not False and sys.stdin.isatty() and sys.stdout.isatty()
+    if tty and not terminal:
+        session.output.print_note("warning: No TTY is allocated, because this is not a terminal.", style="yellow")
     reads = stdin or terminal
     body = {**target, "reads": reads, "terminal": terminal}
     with session.client.open_websocket(*path, body=body) as connection:

@@ -4,7 +4,14 @@ from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import AppArgument, ComponentArgument, YesOption, confirm_action, validate_app_name
+from iarnet.cli.arguments import (
+    AppArgument,
+    ComponentArgument,
+    ComponentOption,
+    YesOption,
+    confirm_action,
+    validate_app_name,
+)
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.session import CliSession, get_session
 
@@ -22,7 +29,7 @@ def list_rules(ctx: typer.Context, app: AppArgument) -> None:
     if session.output.json:
         return session.output.print_json(found)
     if not found["rules"]:
-        return session.output.print_text(f"{app} has no firewall rules. See `iarnet firewall --help`.")
+        return session.output.print_text(f"{app} has no firewall rules. See `iarnet services firewall --help`.")
     rows = [(rule["id"], _describe_effect(rule), rule["state"], rule["message"]) for rule in found["rules"]]
     return session.output.print_table(_COLUMNS, rows)
 
@@ -48,9 +55,7 @@ def restrict_sources(
     sources: Annotated[
         list[str], typer.Option("--source", metavar="CIDR", help="Admit clients from this range. Repeatable.")
     ],
-    component: Annotated[
-        str | None, typer.Argument(metavar="COMPONENT", help="Defaults to all components.", show_default=False)
-    ] = None,
+    component: ComponentOption = None,
     port: _PortOption = None,
     replace: Annotated[bool, typer.Option("--replace", help="Change the sources of an existing rule.")] = False,
 ) -> None:
@@ -67,7 +72,9 @@ def deny_egress(ctx: typer.Context, app: AppArgument) -> None:
 def remove_rule(
     ctx: typer.Context,
     app: AppArgument,
-    rule: Annotated[str, typer.Argument(metavar="RULE", help="Its ID in `iarnet firewall ls`.", show_default=False)],
+    rule: Annotated[
+        str, typer.Argument(metavar="RULE", help="Its ID in `iarnet services firewall ls`.", show_default=False)
+    ],
     yes: YesOption = False,
 ) -> None:
     """Remove a firewall rule."""
@@ -89,7 +96,9 @@ def _add_rule(session: CliSession, app: str, body: dict[str, Any], *, replace: b
     if rule["message"]:
         session.output.print_note(rule["message"], style="red" if is_failure else "yellow")
     if is_failure:
-        session.output.print_note(f"The rule is stored, and is retried. Follow it with `iarnet firewall ls {app}`.")
+        session.output.print_note(
+            f"The rule is stored, and is retried. Follow it with `iarnet services firewall ls {app}`."
+        )
         raise typer.Exit(EXIT_FAILED)
 
 

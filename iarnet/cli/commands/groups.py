@@ -15,7 +15,7 @@ def list_groups(ctx: typer.Context) -> None:
     session = get_session(ctx)
     found = session.client.get("groups")
     if session.output.json or not found["groups"]:
-        session.output.print_result(found, "No groups. Create one with `iarnet groups create NAME`.")
+        session.output.print_result(found, "No groups. Create one with `iarnet network groups create NAME`.")
     else:
         session.output.print_table(("name", "id", "state", "members", "leader", "term"), map(_row, found["groups"]))
 
@@ -30,7 +30,9 @@ def show_group(ctx: typer.Context, group: _GroupArgument) -> None:
     output.print_text(f"Group {found['name']} ({found['id']}): {_count_members(found)} members, term {found['term']}")
     output.print_table(("member", "role", "status", "joined"), map(_member_row, found["members"]))
     if found["state"] == "invited":
-        output.print_text(f"{found['invited_by']} has invited this node. Run `iarnet groups join {found['id']}`.")
+        output.print_text(
+            f"{found['invited_by']} has invited this node. Run `iarnet network groups join {found['id']}`."
+        )
     elif not found["is_ordered"]:
         output.print_text("The leader has not sent its queue. After 30 s, work starts in this node's own order.")
     elif not found["queue"]:
@@ -55,7 +57,9 @@ def create_group(
     session = get_session(ctx)
     limit = {} if max_members is None else {"max_members": max_members}
     group = session.client.post("groups", body={"name": name, **limit})
-    session.output.print_result(group, f"Created group {name}. Add nodes with `iarnet groups invite {name} NODE`.")
+    session.output.print_result(
+        group, f"Created group {name}. Add nodes with `iarnet network groups invite {name} NODE`."
+    )
 
 
 def invite_node(
@@ -66,7 +70,7 @@ def invite_node(
     """Invite a member of the network to a group."""
     session = get_session(ctx)
     session.client.post("groups", group, "invitations", body={"node": node})
-    text = f"Invited {node}. Run `iarnet groups join {group}` there within seven days."
+    text = f"Invited {node}. Run `iarnet network groups join {group}` there within seven days."
     session.output.print_result({"group": group, "node": node, "invited": True}, text)
 
 

@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 import typer
 
+from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import AppArgument, ComponentArgument, validate_app_name, validate_component_name
 from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
@@ -29,6 +30,8 @@ def list_jobs(
     if app:
         session.client.get("apps", validate_app_name(app))  # a mistyped name is an error, not an empty list
     found = session.client.get("jobs", app=app)
+    if not found["jobs"]:
+        require_known_app(session, app)
     if session.output.json or not found["jobs"]:
         return session.output.print_result(found, "No scheduled jobs. Declare them under `schedules` in iarnet.yaml.")
     columns = ("app", "job", "component", "schedule", "status", "next", "last run", "command")
@@ -104,8 +107,7 @@ def run_command(
     session = get_session(ctx)
     with reserve_exit_codes(session):
         path = ("apps", validate_app_name(app), "components", validate_component_name(component), "run")
-        words = command[1:] if command[0] == "--" and command[1:] else command
-        _start_run(session, path, {"command": words, **parse_quantity_options(timeout=timeout)}, detach=detach)
+        _start_run(session, path, {"command": command, **parse_quantity_options(timeout=timeout)}, detach=detach)
 
 
 def _start_run(session: CliSession, path: tuple[str, ...], body: Any, *, detach: bool) -> None:

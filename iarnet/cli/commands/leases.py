@@ -10,7 +10,7 @@ from iarnet.cli.session import get_session
 _COLUMNS = ("id", "application", "peer", "provider", "state", "instances", "memory", "volumes", "last contact")
 
 _LeaseArgument = Annotated[
-    str, typer.Argument(metavar="ID", help="A lease ID from `iarnet leases ls`.", show_default=False)
+    str, typer.Argument(metavar="ID", help="A lease ID from `iarnet network leases ls`.", show_default=False)
 ]
 
 
@@ -34,9 +34,9 @@ def evict_lease(ctx: typer.Context, lease_id: _LeaseArgument, yes: YesOption = F
     lease = session.client.put("leases", lease_id, "eviction", body=None)
     lines = [f"Evicted {lease['app']} of {lease['origin_name']}."]
     if not lease["is_cleaned_up"]:
-        lines.append("Its instances are still being removed; see `iarnet leases ls`.")
+        lines.append("Its instances are still being removed; see `iarnet network leases ls`.")
     if lease["volumes"]:
-        lines.append(f"Its volumes are kept. Delete them with `iarnet leases purge {lease_id}`.")
+        lines.append(f"Its volumes are kept. Delete them with `iarnet network leases purge {lease_id}`.")
     session.output.print_result(lease, "\n".join(lines))
 
 

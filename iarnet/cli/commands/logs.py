@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import typer
 from rich.text import Text
 
-from iarnet.cli.arguments import AppArgument, FollowOption, parse_time, validate_app_name
+from iarnet.cli.arguments import AppArgument, ComponentOption, FollowOption, parse_time, validate_app_name
 from iarnet.cli.output import replace_control_characters
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
@@ -27,9 +27,7 @@ _COLORS = ("cyan", "green", "magenta", "yellow", "blue", "red")
 def show_logs(
     ctx: typer.Context,
     app: AppArgument,
-    component: Annotated[
-        str | None, typer.Argument(metavar="COMPONENT", help="Defaults to all components.", show_default=False)
-    ] = None,
+    component: ComponentOption = None,
     follow: FollowOption = False,
     tail: _TailOption = 200,
     since: _SinceOption = None,
@@ -99,6 +97,6 @@ def find_built_component(app: str, components: list[dict[str, Any]]) -> str:
     # A component has no image until its first build finishes.
     names = [c["name"] for c in components if not c["image"] or f"/{app}:" in c["image"]]
     if len(names) != 1:
-        example = f"iarnet logs {app} {(names or ['web'])[0]} --build"
+        example = f"iarnet logs {app} -c {(names or ['web'])[0]} --build"
         raise InvalidInput("--build requires a component.", where="COMPONENT", hint=f"For example: `{example}`.")
     return str(names[0])

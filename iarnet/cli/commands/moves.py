@@ -4,6 +4,7 @@ from typing import Annotated, Any
 
 import typer
 
+from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import (
     AppArgument,
     DetachOption,
@@ -37,7 +38,7 @@ def move_components(
     """Move components and their volumes to another provider.
 
     The volumes are copied while the components run, which then stop only for the rest. The source's volumes are kept
-    until `iarnet moves confirm`.
+    until `iarnet volumes moves confirm`.
     """
     session = get_session(ctx)
     body = {"app": validate_app_name(app), "components": [*map(validate_component_name, components)], "to": to}
@@ -47,7 +48,7 @@ def move_components(
     started = session.client.post("moves", body=body)
     move = started["move"]
     if detach:
-        text = f"Started move {move['id']}. Follow it with `iarnet moves ls {app}`."
+        text = f"Started move {move['id']}. Follow it with `iarnet volumes moves ls {app}`."
         return session.output.print_result(started, text)
     if not session.output.json:
         session.output.print_note(f"Moving {_describe_plan(move['plan'])}.")
@@ -64,6 +65,8 @@ def list_moves(
     """List moves with their status and progress."""
     session = get_session(ctx)
     found = session.client.get("moves", app=app or None)
+    if not found["moves"]:
+        require_known_app(session, app)
     if session.output.json or not found["moves"]:
         session.output.print_result(found, "No moves.")
     else:
@@ -94,7 +97,7 @@ def cancel_move(ctx: typer.Context, app: AppArgument) -> None:
     session = get_session(ctx)
     move = _select([move for move in _list(session, app) if move["status"] == "running"][:1], app, "", "is running")
     cancelled = session.client.post("moves", app, move["id"], "cancel")
-    text = f"Cancelling move {move['id']}. Check the result with `iarnet moves ls {app}`."
+    text = f"Cancelling move {move['id']}. Check the result with `iarnet volumes moves ls {app}`."
     session.output.print_result(cancelled, text)
 
 
@@ -106,7 +109,9 @@ def _select(moves: list[dict[str, Any]], app: str, id: str, condition: str) -> d
     found = [move for move in moves if id in ("", move["id"])]
     if not found:
         subject = f"No move {id}" if id else "No move"
-        raise Conflict(f"{subject} of {app} {condition}.", where=id or app, hint=f"See `iarnet moves ls {app}`.")
+        raise Conflict(
+            f"{subject} of {app} {condition}.", where=id or app, hint=f"See `iarnet volumes moves ls {app}`."
+        )
     if len(found) > 1:
         hint = f"Add one of these IDs: {', '.join(move['id'] for move in found)}."
         raise InvalidInput(f"More than one move of {app} {condition}.", where="ID", hint=hint)
@@ -130,7 +135,9 @@ def _print_outcome(session: CliSession, move: dict[str, Any], result: dict[str, 
     for note in result.get("notes", ()):
         output.print_plan_note(note)
     if move["spare_copy"]:
-        output.print_text(f"The old volumes stay on {move['spare_copy']} until you run `iarnet moves confirm {app}`.")
+        output.print_text(
+            f"The old volumes stay on {move['spare_copy']} until you run `iarnet volumes moves confirm -a {app}`."
+        )
     return None
 
 

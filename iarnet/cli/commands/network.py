@@ -1,7 +1,6 @@
 """The `network` commands: membership, join tokens, revocation and access lists."""
 
 import re
-from collections.abc import Callable
 from datetime import UTC, datetime
 from enum import Enum
 from typing import Annotated, Any
@@ -9,6 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.command_groups import Command, Group
 from iarnet.cli.commands.ca_rotation import describe_recovery_key, rotate_authority
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.output import colorize_status
@@ -22,9 +22,8 @@ _MAX_LISTED_NAMES = 10
 _UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 _NodesArgument = Annotated[
-    list[str] | None, typer.Argument(metavar="NODE...", help="Node names or IDs.", show_default=False)
+    list[str], typer.Argument(metavar="NODE...", help="Node names or IDs.", show_default=False)
 ]
-_RemoveOption = Annotated[bool, typer.Option("--remove", help="Remove the nodes from the list.")]
 
 
 class _Switch(str, Enum):
@@ -43,7 +42,7 @@ def create_network(ctx: typer.Context) -> None:
     try:
         created = session.client.post("network", "tokens")
         invitation = f"{_describe_token(created)}\n\n  iarnet network join {created['token']}\n"
-        invitation += "\nCreate more tokens with `iarnet network token`."
+        invitation += "\nCreate more tokens with `iarnet network tokens create`."
     except Conflict as error:
         created, invitation = {"token": None}, f"{error.message} {error.hint}"
     session.output.print_result(
@@ -53,34 +52,38 @@ def create_network(ctx: typer.Context) -> None:
     _print_problems(session, status)
 
 
-def manage_tokens(
+def create_token(
     ctx: typer.Context,
     ttl: Annotated[
         str | None, typer.Option(metavar="DURATION", help="How long the token is valid. Defaults to 1h.")
     ] = None,
     uses: Annotated[int | None, typer.Option(metavar="N", help="How many nodes can join. Defaults to 1.")] = None,
     admin: Annotated[bool, typer.Option("--admin", help="Invite admin nodes, which receive the CA's key.")] = False,
-    show_list: Annotated[bool, typer.Option("--list", help="List this node's tokens instead.")] = False,
-    delete: Annotated[str | None, typer.Option(metavar="ID", help="Delete a token instead.")] = None,
 ) -> None:
-    """Create, list or delete join tokens.
+    """Create a join token.
 
     Only the token goes to standard output. It is shown once, and is redeemed at this admin node.
     """
     session = get_session(ctx)
-    if sum((ttl is not None or uses is not None or admin, show_list, delete is not None)) > 1:
-        ctx.fail("--list and --delete cannot be combined with other options.")
-    if show_list:
-        _list_tokens(session)
-    elif delete is not None:
-        session.client.delete("network", "tokens", delete)
-        session.output.print_result({"id": delete, "removed": True}, f"Deleted join token {delete}.")
-    else:
-        body = {"ttl_s": None if ttl is None else _parse_seconds(ttl, "--ttl"), "uses": uses, "admin": admin}
-        created = session.client.post("network", "tokens", body={k: v for k, v in body.items() if v is not None})
-        if not session.output.json:
-            session.output.print_note(f"{_describe_token(created)} `iarnet network join TOKEN`")
-        session.output.print_result(created, created["token"])
+    body = {"ttl_s": None if ttl is None else _parse_seconds(ttl, "--ttl"), "uses": uses, "admin": admin}
+    created = session.client.post("network", "tokens", body={k: v for k, v in body.items() if v is not None})
+    if not session.output.json:
+        session.output.print_note(f"{_describe_token(created)} `iarnet network join TOKEN`")
+    session.output.print_result(created, created["token"])
+
+
+def list_tokens(ctx: typer.Context) -> None:
+    """List this node's join tokens."""
+    _list_tokens(get_session(ctx))
+
+
+def delete_token(
+    ctx: typer.Context, id: Annotated[str, typer.Argument(metavar="ID", help="The token's ID.", show_default=False)]
+) -> None:
+    """Delete a join token."""
+    session = get_session(ctx)
+    session.client.delete("network", "tokens", id)
+    session.output.print_result({"id": id, "removed": True}, f"Deleted join token {id}.")
 
 
 def join_network(
@@ -121,7 +124,7 @@ def show_status(ctx: typer.Context) -> None:
     status = session.client.get("network")
     rows = {"Node": status["name"], "ID": status["node_id"]}
     if status["role"] == "none":
-        rows["Role"] = "not a member; run `iarnet network init` or `iarnet network join TOKEN`"
+        rows["Role"] = "not a member; run `iarnet network create` or `iarnet network join TOKEN`"
     else:
         rows |= {"Role": status["role"], "Network": status["network_id"], "Certificate": _describe_expiry(status)}
         rows["Connected to"] = _join_names(status["connected_peers"])
@@ -173,30 +176,6 @@ def revoke_node(
     session.output.print_result(revoked, "\n".join(lines))
 
 
-def change_allow_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _RemoveOption = False) -> None:
-    """Show or change this node's allow list.
-
-    Unless the list is empty, this node connects only with the members on it.
-    """
-    _change_list(ctx, "allow", nodes, remove=remove)
-
-
-def change_deny_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _RemoveOption = False) -> None:
-    """Show or change this node's deny list.
-
-    This node refuses the members on it, even if they are on the allow list.
-    """
-    _change_list(ctx, "deny", nodes, remove=remove)
-
-
-def change_trust_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _RemoveOption = False) -> None:
-    """Show or change the members trusted with secrets.
-
-    Components that use secrets run only on these members, whose operators can read the values.
-    """
-    _change_list(ctx, "trust", nodes, remove=remove)
-
-
 def set_remote_access(
     ctx: typer.Context,
     state: Annotated[_Switch | None, typer.Argument(metavar="on|off", show_default=False)] = None,
@@ -213,18 +192,44 @@ def set_remote_access(
     session.output.print_result(status, f"Remote access is {'on' if status['allow_remote_access'] else 'off'}.")
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
-    "init": create_network,
-    "token": manage_tokens,
+def _build_list_commands(name: str, summary: str) -> Group:
+    def show(ctx: typer.Context) -> None:
+        """Show the list."""
+        _change_list(ctx, name, None, remove=False)
+
+    def add(ctx: typer.Context, nodes: _NodesArgument) -> None:
+        """Add nodes to the list."""
+        _change_list(ctx, name, nodes, remove=False)
+
+    def remove(ctx: typer.Context, nodes: _NodesArgument) -> None:
+        """Remove nodes from the list."""
+        _change_list(ctx, name, nodes, remove=True)
+
+    return Group(summary, {"ls": show, "add": add, "rm": remove})
+
+
+COMMANDS: dict[str, Command] = {
+    "create": create_network,
+    "tokens": Group("List and manage join tokens.", {"ls": list_tokens, "create": create_token, "rm": delete_token}),
     "join": join_network,
     "leave": leave_network,
-    "status": show_status,
+    "show": show_status,
     "renew": renew_certificate,
     "revoke": revoke_node,
     "rotate-ca": rotate_authority,
-    "allow": change_allow_list,
-    "deny": change_deny_list,
-    "trust": change_trust_list,
+    "allow": _build_list_commands(
+        "allow",
+        "Manage this node's allow list.\n\nUnless it is empty, this node connects only with the members on it.",
+    ),
+    "deny": _build_list_commands(
+        "deny",
+        "Manage this node's deny list.\n\nThis node refuses the members on it, even if they are on the allow list.",
+    ),
+    "trust": _build_list_commands(
+        "trust",
+        "Manage the members that are trusted with secrets.\n\n"
+        "Components that use secrets run only on these members, whose operators can read the values.",
+    ),
     "remote-access": set_remote_access,
 }
 
@@ -232,7 +237,7 @@ COMMANDS: dict[str, Callable[..., None]] = {
 def _list_tokens(session: CliSession) -> None:
     found = session.client.get("network", "tokens")
     if session.output.json or not found["tokens"]:
-        session.output.print_result(found, "No join tokens. Create one with `iarnet network token`.")
+        session.output.print_result(found, "No join tokens. Create one with `iarnet network tokens create`.")
         return
     session.output.print_table(
         ("ID", "STATUS", "ROLE", "USES", "EXPIRES", "USED BY"),
@@ -254,8 +259,6 @@ def _change_list(ctx: typer.Context, name: str, nodes: list[str] | None, *, remo
     session = get_session(ctx)
     if nodes:
         status = session.client.patch("network", "access-lists", name, body={"remove" if remove else "add": nodes})
-    elif remove:
-        ctx.fail("--remove needs at least one NODE.")
     else:
         status = session.client.get("network")
     note = "\nThe list takes effect when this node becomes a member." if status["role"] == "none" else ""

@@ -1,11 +1,10 @@
-"""Commands that run a node or inspect its configuration, version and workflow runs."""
+"""Commands that run a node or inspect its configuration and workflow runs."""
 
 import gc
 import json
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from importlib.metadata import version as installed_version
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
@@ -88,13 +87,6 @@ def show_config(
         )
     cells = [(key, value if isinstance(value, str) else json.dumps(value), str(o)) for key, value, o in rows]
     return session.output.print_table(("key", "value", "source"), cells)
-
-
-def show_version(ctx: typer.Context) -> None:
-    """Show the IARNet version."""
-    session = get_session(ctx)
-    number = installed_version("iarnet")
-    session.output.print_result({"version": number}, f"iarnet {number}")
 
 
 def replay_run(

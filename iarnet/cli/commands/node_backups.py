@@ -1,4 +1,4 @@
-"""The `node backup`, `node backups` and `node restore` commands. They use the node's files, and not its API."""
+"""The `node backup` commands. They use the node's files, and not its API."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -18,11 +18,11 @@ _PeerArgument = Annotated[str, typer.Argument(metavar="PEER", help="Name, ID or 
 
 def list_peers(
     ctx: typer.Context,
-    watch: Annotated[bool, typer.Option("--watch", "-w", help="Print the list again whenever it changes.")] = False,
+    watch: Annotated[bool, typer.Option("--follow", "-f", help="Print the list again whenever it changes.")] = False,
 ) -> None:
     """List the other nodes that this node knows.
 
-    --json adds their IDs, resources and time of last contact; with --watch, it prints one line per change.
+    --json adds their IDs, resources and time of last contact; with --follow, it prints one line per change.
     """
     session = get_session(ctx)
     if watch:
@@ -93,7 +93,10 @@ def _watch_peers(session: CliSession) -> None:
 
 def _print_peers(session: CliSession, found: dict[str, Any]) -> None:
     if not found["peers"]:
-        hint = "Create a network with `iarnet network init`, or contact a node with `iarnet peers add HOST:PORT`."
+        hint = (
+            "Create a network with `iarnet network create`, "
+            "or contact a node with `iarnet network peers add HOST:PORT`."
+        )
         return session.output.print_note(f"No peers. {hint}")
     rows = map(_format_row, found["peers"])
     session.output.print_table(_COLUMNS, ((name, colorize_status(status), *rest) for name, status, *rest in rows))

@@ -27,7 +27,7 @@ def list_pools(ctx: typer.Context) -> None:
     session = get_session(ctx)
     found = session.client.get("pools")
     if session.output.json or not found["pools"]:
-        return session.output.print_result(found, "No pools. Create one with `iarnet pools create`.")
+        return session.output.print_result(found, "No pools. Create one with `iarnet providers pools create`.")
     rows = (
         (pool["name"], _format_members(pool), *_format_capacity(pool), pool["description"]) for pool in found["pools"]
     )
@@ -60,7 +60,7 @@ def edit_pool(
     nodes: _NodesOption = None,
     providers: _ProvidersOption = None,
     removed: Annotated[
-        _Texts, typer.Option("--remove", metavar="MEMBER", help="Remove a node or a provider. Repeatable.")
+        _Texts, typer.Option("--remove-member", metavar="MEMBER", help="Remove a node or a provider. Repeatable.")
     ] = None,
     description: _DescriptionOption = None,
 ) -> None:
@@ -71,12 +71,12 @@ def edit_pool(
     session = get_session(ctx)
     if not (nodes or providers or removed) and description is None:
         raise InvalidInput(
-            "Nothing to change.", where=name, hint="Pass --node, --provider, --remove or --description."
+            "Nothing to change.", where=name, hint="Pass --node, --provider, --remove-member or --description."
         )
     pool, gone = session.client.get("pools", _validate(name)), set(removed or ())
     if unknown := gone - {*pool["providers"], *(key for node in pool["nodes"] for key in node.values())}:
         hint = f"Its members are {_format_members(pool)}."
-        raise InvalidInput(f"Pool {name} has no member `{min(unknown)}`.", where="--remove", hint=hint)
+        raise InvalidInput(f"Pool {name} has no member `{min(unknown)}`.", where="--remove-member", hint=hint)
     body = {
         "nodes": [*(n["id"] or n["name"] for n in pool["nodes"] if not gone & {*n.values()}), *(nodes or ())],
         "providers": [*(id for id in pool["providers"] if id not in gone), *(providers or ())],

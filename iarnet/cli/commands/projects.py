@@ -27,7 +27,7 @@ def create_project(ctx: typer.Context, name: _ProjectArgument, description: _Des
     """Create a project."""
     session = get_session(ctx)
     created = session.client.post("projects", body={"name": validate_project_name(name), "description": description})
-    hint = f"Add a member with `iarnet roles grant deployer --user NAME --project {name}`."
+    hint = f"Add a member with `iarnet admin roles grant deployer --user NAME --project {name}`."
     session.output.print_result(created, f"Created project {name}. {hint}")
 
 

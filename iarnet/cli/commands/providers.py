@@ -41,7 +41,8 @@ _KubeconfigOption = Annotated[
     Path | None, typer.Option("--kubeconfig", metavar="FILE", help="Register the cluster in this kubeconfig.")
 ]
 _ContextOption = Annotated[
-    str, typer.Option("--context", metavar="NAME", help="Context in the kubeconfig. Defaults to the current one.")
+    str,
+    typer.Option("--kube-context", metavar="NAME", help="Context in the kubeconfig. Defaults to the current one."),
 ]
 _TokenFileOption = Annotated[
     Path | None, typer.Option("--token-file", metavar="FILE", help="File with a bearer token for the cluster.")
@@ -203,7 +204,7 @@ def edit_provider(
     if credentials:
         body["credentials"] = _read_credentials(credentials, session.cwd)
     if not body:
-        raise InvalidInput("Nothing to change.", where="providers edit", hint="Pass an option, such as --title.")
+        raise InvalidInput("Nothing to change.", where="providers set", hint="Pass an option, such as --title.")
     session.output.print_result(session.client.patch("providers", provider, body=body), f"Updated {provider}.")
 
 
@@ -338,7 +339,7 @@ def _read_cluster_config(
         config["kubeconfig"] = inline_kubeconfig(cwd / kubeconfig.expanduser(), context)
     elif context:
         hint = "Name the file too, such as --kubeconfig ~/.kube/config."
-        raise InvalidInput("--context requires --kubeconfig.", where="--context", hint=hint)
+        raise InvalidInput("--kube-context requires --kubeconfig.", where="--kube-context", hint=hint)
     if token_file:
         config["token"] = _read_value(f"@{token_file}", cwd).strip()
     if in_cluster:

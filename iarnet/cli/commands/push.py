@@ -51,7 +51,9 @@ def list_deliveries(
     session = get_session(ctx)
     found = session.client.get("apps", validate_app_name(app), "push", "deliveries", limit=limit)
     if session.output.json or not found["deliveries"]:
-        return session.output.print_result(found, f"No deliveries. Check the setup with `iarnet push status {app}`.")
+        return session.output.print_result(
+            found, f"No deliveries. Check the setup with `iarnet deployments on-push show {app}`."
+        )
     rows = [
         (
             each["received_at"],
@@ -74,7 +76,9 @@ def _describe_event(event: dict[str, Any]) -> str:
 
 
 def _print_settings(session: CliSession, found: dict[str, Any]) -> None:
-    lines = [f"{found['app']} is not deployed on push. Enable it with `iarnet push enable {found['app']}`."]
+    lines = [
+        f"{found['app']} is not deployed on push. Enable it with `iarnet deployments on-push set {found['app']}`."
+    ]
     if found["enabled"]:
         lines = [f"{found['app']} is deployed when {found['ref'] or 'the default branch'} moves."]
     if found["webhook_path"]:
@@ -91,8 +95,8 @@ def _print_settings(session: CliSession, found: dict[str, Any]) -> None:
 
 
 COMMANDS: dict[str, Command] = {
-    "enable": enable_push,
-    "disable": disable_push,
-    "status": show_settings,
+    "set": enable_push,
+    "rm": disable_push,
+    "show": show_settings,
     "deliveries": list_deliveries,
 }

@@ -94,14 +94,14 @@ def delete_quota(ctx: typer.Context, project: _ProjectArgument) -> None:
 def _validate(project: str) -> str:
     if is_app_name(project):
         return project
-    raise InvalidInput(f"Invalid project name `{project}`.", where="PROJECT", hint="See `iarnet quotas ls`.")
+    raise InvalidInput(f"Invalid project name `{project}`.", where="PROJECT", hint="See `iarnet admin quotas ls`.")
 
 
 def _parse(text: str, option: str, parse: Callable[[str], float]) -> float:
     try:
         return parse(text)
     except ValueError as error:
-        raise InvalidInput(f"{option} {error}.", where=option, hint="See `iarnet quotas set --help`.") from None
+        raise InvalidInput(f"{option} {error}.", where=option, hint="See `iarnet admin quotas set --help`.") from None
 
 
 def _parse_count(text: str) -> int:

@@ -36,7 +36,7 @@ def list_registries(ctx: typer.Context) -> None:
     session = get_session(ctx)
     found = session.client.get("registries")
     rows = [(each["registry"], each["username"]) for each in found["registries"]]
-    empty = "No credentials. Add one with `iarnet registries login REGISTRY --username NAME`."
+    empty = "No credentials. Add one with `iarnet admin registries set REGISTRY --username NAME`."
     if session.output.json or not rows:
         session.output.print_result(found, empty)
     else:

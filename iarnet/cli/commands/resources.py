@@ -84,7 +84,7 @@ def create_resource(
     """Create a database, a store or held capacity."""
     session = get_session(ctx)
     if resource_type == "external":
-        hint = f"Run `iarnet resources register {name} URL`."
+        hint = f"Run `iarnet resources import {name} URL`."
         raise InvalidInput("An external resource needs a URL.", where="TYPE", hint=hint)
     body = {
         "id": validate_resource_name(name),

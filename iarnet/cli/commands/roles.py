@@ -9,7 +9,7 @@ from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
 _UserOption = Annotated[str | None, typer.Option(metavar="NAME", help="A user.")]
-_GroupOption = Annotated[str | None, typer.Option(metavar="NAME", help="A group of users.")]
+_GroupOption = Annotated[str | None, typer.Option("--team", metavar="NAME", help="A team of users.")]
 _AllProjectsOption = Annotated[
     bool, typer.Option("--all-projects", help="All projects and the node, instead of the selected project.")
 ]
@@ -32,11 +32,11 @@ def list_roles(ctx: typer.Context) -> None:
 
 
 def list_bindings(ctx: typer.Context) -> None:
-    """List the roles of users and groups."""
+    """List the roles of users and teams."""
     session = get_session(ctx)
     found = session.client.get("role-bindings")
     if session.output.json or not found["bindings"]:
-        return session.output.print_result(found, "Nobody has a role. Grant one with `iarnet roles grant`.")
+        return session.output.print_result(found, "Nobody has a role. Grant one with `iarnet admin roles grant`.")
     rows = (
         (each["project"] or "(all)", _format_subject(each), each["role"], ", ".join(each["permissions"]))
         for each in found["bindings"]
@@ -62,7 +62,7 @@ def grant_role(
         ),
     ] = None,
 ) -> None:
-    """Give a user or a group a role.
+    """Give a user or a team a role.
 
     It replaces the role and the extra permissions that they had in that project.
     """
@@ -76,7 +76,7 @@ def grant_role(
 def revoke_role(
     ctx: typer.Context, user: _UserOption = None, group: _GroupOption = None, all_projects: _AllProjectsOption = False
 ) -> None:
-    """Take a role from a user or a group."""
+    """Take a role from a user or a team."""
     session = get_session(ctx)
     path = _build_path(session, user=user, group=group, all_projects=all_projects)
     session.client.delete(*path)
@@ -86,7 +86,7 @@ def revoke_role(
 
 def _build_path(session: CliSession, *, user: str | None, group: str | None, all_projects: bool) -> tuple[str, ...]:
     if bool(user) == bool(group):
-        raise InvalidInput("Name either a user or a group.", where="--user", hint="Pass --user or --group.")
+        raise InvalidInput("Name either a user or a team.", where="--user", hint="Pass --user or --team.")
     path = ("role-bindings", "user" if user else "group", user or group or "")
     if all_projects and not session.project:
         return path
@@ -97,4 +97,4 @@ def _build_path(session: CliSession, *, user: str | None, group: str | None, all
 
 
 def _format_subject(binding: dict[str, Any]) -> str:
-    return to_single_line(f"{binding['subject_kind']} {binding['subject']}")
+    return to_single_line(f"{'user' if binding['subject_kind'] == 'user' else 'team'} {binding['subject']}")

@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 import typer
 
+from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import AppArgument, validate_app_name
 from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
@@ -30,6 +31,8 @@ def list_rollouts(
     """List rollouts, newest first."""
     session = get_session(ctx)
     found = session.client.get("rollouts", app=app or None)
+    if not found["rollouts"]:
+        require_known_app(session, app)
     if session.output.json or not found["rollouts"]:
         session.output.print_result(found, "No rollouts.")
     else:
@@ -55,7 +58,7 @@ def show_rollout(
     _print_rollout(session, rollout)
     if wait and rollout["status"] in ("rolled-back", "superseded"):
         message = f"Revision r{rollout['revision']} of {app} was not promoted: {rollout['reason']}."
-        raise Conflict(message, where=rollout["id"], hint=f"See `iarnet events {app}`, then deploy again.")
+        raise Conflict(message, where=rollout["id"], hint=f"See `iarnet apps events {app}`, then deploy again.")
 
 
 def promote_rollout(
@@ -70,7 +73,7 @@ def promote_rollout(
     """
     session = get_session(ctx)
     rollout = session.client.post("rollouts", app, _select(session, app, id)["id"], "promote", body={"force": force})
-    kept = f"keeps running; `iarnet rollout abort {app}` switches back"
+    kept = f"keeps running; `iarnet deployments rollouts abort -a {app}` switches back"
     stable = f"r{rollout['stable_revision']} {kept if rollout['status'] == 'switched' else 'is being removed'}"
     session.output.print_result(rollout, f"{app}: r{rollout['revision']} has all the traffic. {stable}.")
 
@@ -85,7 +88,7 @@ def abort_rollout(ctx: typer.Context, app: AppArgument, id: _IdArgument = "") ->
 
 COMMANDS: dict[str, Callable[..., None]] = {
     "ls": list_rollouts,
-    "status": show_rollout,
+    "show": show_rollout,
     "promote": promote_rollout,
     "abort": abort_rollout,
 }

@@ -29,6 +29,9 @@ def set_secret(
     The value is read from a prompt or from standard input, because other users can see command-line arguments.
     """
     session = get_session(ctx)
+    if "=" in name:
+        hint = "For a variable, use `iarnet env set --sensitive NAME`. Both commands prompt for the value."
+        raise InvalidInput("A secret's value is not an argument.", where="NAME", hint=hint)
     stored = session.client.put("secrets", name, body={"value": read_secret_value(session), "urls": urls or []})
     hints = (
         f"{app} still uses the old value. Run `iarnet deploy {app} --no-fetch`." for app in stored["outdated_apps"]
@@ -43,7 +46,7 @@ def list_secrets(ctx: typer.Context) -> None:
     session = get_session(ctx)
     found = session.client.get("secrets")
     lines = (_describe(name, found["credentials"].get(name)) for name in found["names"])
-    session.output.print_result(found, "\n".join(lines) or "No secrets. Add one with `iarnet secrets set NAME`.")
+    session.output.print_result(found, "\n".join(lines) or "No secrets. Add one with `iarnet env secrets set NAME`.")
 
 
 def delete_secret(

@@ -34,7 +34,7 @@ def list_services(ctx: typer.Context) -> None:
         return session.output.print_json(found)
     if not (services := found["services"]):
         return session.output.print_text(
-            "No services. Deploy an application, or see `iarnet services register --help`."
+            "No services. Deploy an application, or see `iarnet services create --help`."
         )
     rows = [
         (each["name"], each["kind"], each["type"], colorize_status(each["status"]), _count_healthy(each))
@@ -118,7 +118,7 @@ def call_service(
         list[str] | None, typer.Option("--header", "-H", metavar="NAME=VALUE", help="A request header. Repeatable.")
     ] = None,
     data: Annotated[
-        str | None, typer.Option("--data", "-d", metavar="TEXT", help="The request body, or - to read it from stdin.")
+        str | None, typer.Option("--data", metavar="TEXT", help="The request body, or - to read it from stdin.")
     ] = None,
 ) -> None:
     """Send an HTTP request to a service.
@@ -210,7 +210,7 @@ def list_config_versions(ctx: typer.Context, service: _ServiceArgument) -> None:
     if session.output.json:
         return session.output.print_json(found)
     if not found["versions"]:
-        return session.output.print_text(f"{service} has no configuration. See `iarnet services configure --help`.")
+        return session.output.print_text(f"{service} has no configuration. See `iarnet services config set --help`.")
     rows = [(each["version"], each["created_at"], each["actor"]) for each in found["versions"]]
     return session.output.print_table(("version", "created", "by"), rows)
 

@@ -33,7 +33,7 @@ def download_task_files(
     task_id: TaskArgument,
     path: Annotated[str, typer.Argument(metavar="PATH", help="Only this file.", show_default=False)] = "",
     output: Annotated[
-        str | None, typer.Option("--output", "-o", metavar="DIR", help="Target directory. Defaults to ID-outputs.")
+        str | None, typer.Option("--output", metavar="DIR", help="Target directory. Defaults to ID-outputs.")
     ] = None,
 ) -> None:
     """Download a finished task's output files.

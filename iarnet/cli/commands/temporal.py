@@ -1,24 +1,17 @@
 """The `temporal` commands."""
 
-import html
 import socket
-import sys
-import time
-import webbrowser
-from contextlib import suppress
-from pathlib import Path
-from tempfile import NamedTemporaryFile
 from typing import Annotated, Any
 from urllib.parse import urlsplit
 
 import typer
 
+from iarnet.cli.browser import open_in_browser
 from iarnet.cli.session import get_session
 from iarnet.cli.temporal_profile import find_config_file, write_profile
 from iarnet.errors import NodeUnreachable
 
 _CONNECT_TIMEOUT_S = 5.0
-_BROWSER_START_S = 10.0
 
 
 def set_up_temporal(
@@ -60,19 +53,7 @@ def open_web_ui(
     session = get_session(ctx)
     link = session.client.post("temporal", "link", body={"workflow_id": workflow_id, "run_id": run_id})
     session.output.print_result(link, link["url"])
-    # Without a desktop, `webbrowser` would start a text browser, which cannot show the UI.
-    has_desktop = sys.platform != "linux" or session.environ.keys() & {"BROWSER", "DISPLAY", "WAYLAND_DISPLAY"}
-    if has_desktop and session.output.out.is_terminal and not session.output.json:
-        _open_privately(link["url"])
-
-
-def _open_privately(url: str) -> None:
-    """Open a link through a private file, because every local user can read a browser's arguments."""
-    # Sandboxed browsers can read neither /tmp nor hidden directories.
-    with suppress(OSError), NamedTemporaryFile("w", prefix="iarnet-", suffix=".html", dir=Path.home()) as page:
-        print(f'<meta http-equiv="refresh" content="0; url={html.escape(url)}">', file=page, flush=True)
-        if webbrowser.open(Path(page.name).as_uri()):
-            time.sleep(_BROWSER_START_S)
+    open_in_browser(session, link["url"])
 
 
 def _check_reachable(address: str) -> None:

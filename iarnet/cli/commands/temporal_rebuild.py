@@ -1,4 +1,4 @@
-"""The `temporal rebuild` command, which works on the data directory of a stopped node."""
+"""The `node temporal rebuild` command, which works on the data directory of a stopped node."""
 
 import asyncio
 from datetime import UTC, datetime

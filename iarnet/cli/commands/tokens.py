@@ -35,7 +35,7 @@ def create_token(
         list[str] | None, typer.Option("--action", metavar="NAME", help="Allow this action. Repeatable.")
     ] = None,
     all_projects: Annotated[bool, typer.Option("--all-projects", help="Do not limit it to one project.")] = False,
-    expires_in: Annotated[str, typer.Option(metavar="DURATION", help="Its lifetime, up to 366d.")] = "30d",
+    ttl: Annotated[str, typer.Option(metavar="DURATION", help="Its lifetime, up to 366d.")] = "30d",
     user: Annotated[str | None, typer.Option(metavar="NAME", help="Its owner. Defaults to you.")] = None,
 ) -> None:
     """Create an API token, and print it once.
@@ -49,9 +49,9 @@ def create_token(
         hint = "Pass either --project NAME or --all-projects."
         raise InvalidInput("The token's projects are not clear.", where="--project", hint=hint)
     try:
-        lifetime_s = round(parse_duration(expires_in))
+        lifetime_s = round(parse_duration(ttl))
     except ValueError as error:
-        raise InvalidInput(f"--expires-in {error}.", where="--expires-in", hint="For example, use 90d.") from None
+        raise InvalidInput(f"--ttl {error}.", where="--ttl", hint="For example, use 90d.") from None
     scope = {"projects": [project] if project else None, "role": role, "actions": actions or []}
     body = {"description": description, "scope": scope, "lifetime_s": lifetime_s, "user": user}
     created = session.client.post("tokens", body=body)
@@ -64,7 +64,7 @@ def create_token(
 
 def revoke_token(
     ctx: typer.Context,
-    token_id: Annotated[str, typer.Argument(metavar="ID", help="From `iarnet tokens ls`.", show_default=False)],
+    token_id: Annotated[str, typer.Argument(metavar="ID", help="From `iarnet admin tokens ls`.", show_default=False)],
 ) -> None:
     """Revoke an API token."""
     session = get_session(ctx)
@@ -91,7 +91,7 @@ def rotate_key(
 COMMANDS: dict[str, Callable[..., None]] = {
     "ls": list_tokens,
     "create": create_token,
-    "revoke": revoke_token,
+    "rm": revoke_token,
     "rotate-key": rotate_key,
 }
 

@@ -41,7 +41,7 @@ AppFilterArgument = Annotated[
     str | None, typer.Argument(metavar="APP", help="Filter by application.", show_default=False)
 ]
 _RouteArgument = Annotated[
-    str, typer.Argument(metavar="ID", help="Route ID, as listed by `iarnet routes`.", show_default=False)
+    str, typer.Argument(metavar="ID", help="Route ID, as listed by `iarnet domains routes`.", show_default=False)
 ]
 
 
@@ -130,7 +130,9 @@ def add_route(
         "retries": retries,
     }
     if replace and not id:
-        raise InvalidInput("--replace requires --id.", where="--replace", hint="List route IDs with `iarnet routes`.")
+        raise InvalidInput(
+            "--replace requires --id.", where="--replace", hint="List route IDs with `iarnet domains routes`."
+        )
     if replace:
         found = session.client.put("communication", "routes", id or "", body=body)
     else:

@@ -18,7 +18,7 @@ _ProviderOption = Annotated[
 ]
 _RangeOption = Annotated[
     Literal["15m", "1h", "6h", "24h", "7d", "30d"] | None,
-    typer.Option("--range", metavar="RANGE", help="Summarize the history of the last 15m, 1h, 6h, 24h, 7d or 30d."),
+    typer.Option("--since", metavar="AGE", help="Summarize the history of the last 15m, 1h, 6h, 24h, 7d or 30d."),
 ]
 
 
@@ -37,7 +37,7 @@ def show_usage(
     subject = ("apps", app) if app else ("providers", provider) if provider else ()
     if span and not subject:
         hint = "Pass APP or --provider."
-        raise InvalidInput("--range requires an application or a provider.", where="--range", hint=hint)
+        raise InvalidInput("--since requires an application or a provider.", where="--since", hint=hint)
     if not subject:
         return _print_apps(session)
     found = session.client.get(*subject, "usage", *(("history",) if span else ()), range=span)

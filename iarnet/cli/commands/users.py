@@ -12,6 +12,7 @@ from iarnet.cli.output import to_single_line
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
+_TeamsOption = Annotated[list[str] | None, typer.Option("--team", metavar="NAME", help="A team. Repeatable.")]
 _UserArgument = Annotated[str, typer.Argument(metavar="NAME", help="User name.", show_default=False)]
 
 
@@ -20,16 +21,16 @@ def list_users(ctx: typer.Context) -> None:
     session = get_session(ctx)
     found = session.client.get("users")
     if session.output.json or not found["users"]:
-        session.output.print_result(found, "No users. Add one with `iarnet users add NAME`.")
+        session.output.print_result(found, "No users. Add one with `iarnet admin users create NAME`.")
     else:
-        columns = ("NAME", "SIGN-IN", "STATUS", "GROUPS", "LAST SIGN-IN")
+        columns = ("NAME", "SIGN-IN", "STATUS", "TEAMS", "LAST SIGN-IN")
         session.output.print_table(columns, map(_format_user, found["users"]))
 
 
 def add_user(
     ctx: typer.Context,
     name: _UserArgument,
-    groups: Annotated[list[str] | None, typer.Option("--group", metavar="NAME", help="A group. Repeatable.")] = None,
+    groups: _TeamsOption = None,
     no_password: Annotated[
         bool, typer.Option("--no-password", help="Create a service account, which uses only API tokens.")
     ] = False,
@@ -41,7 +42,7 @@ def add_user(
     session = get_session(ctx)
     body = {"name": name, "groups": groups or [], "password": None if no_password else _read_new_password(session)}
     user = session.client.post("users", body=body)
-    text = f"Created the user {name}. Give it a role with `iarnet roles grant ROLE --user {name}`."
+    text = f"Created the user {name}. Give it a role with `iarnet admin roles grant ROLE --user {name}`."
     session.output.print_result(user, text)
 
 
@@ -72,13 +73,15 @@ def set_password(
 def set_groups(
     ctx: typer.Context,
     name: _UserArgument,
-    groups: Annotated[list[str] | None, typer.Argument(metavar="GROUP...", help="The new groups.")] = None,
-    none: Annotated[bool, typer.Option("--none", help="Remove the user from all groups.")] = False,
+    groups: _TeamsOption = None,
+    none: Annotated[bool, typer.Option("--no-teams", help="Remove the user from all teams.")] = False,
 ) -> None:
-    """Replace the groups of a local user."""
+    """Replace the teams of a local user."""
     if bool(groups) == none:
-        raise InvalidInput("Expected either groups or --none.", where="GROUP", hint="`iarnet users ls` shows groups.")
-    _update_user(ctx, name, {"groups": groups or []}, f"Groups of {name}: {', '.join(groups or ['none'])}.")
+        raise InvalidInput(
+            "Expected either --team or --no-teams.", where="--team", hint="`iarnet admin users ls` shows teams."
+        )
+    _update_user(ctx, name, {"groups": groups or []}, f"Teams of {name}: {', '.join(groups or ['none'])}.")
 
 
 def disable_user(ctx: typer.Context, name: _UserArgument) -> None:
@@ -113,9 +116,9 @@ def remove_user(ctx: typer.Context, name: _UserArgument, yes: YesOption = False)
 
 COMMANDS: dict[str, Callable[..., None]] = {
     "ls": list_users,
-    "add": add_user,
+    "create": add_user,
     "passwd": set_password,
-    "set-groups": set_groups,
+    "set": set_groups,
     "disable": disable_user,
     "enable": enable_user,
     "revoke": revoke_credentials,

@@ -5,6 +5,7 @@ from typing import Annotated, Any
 
 import typer
 
+from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import (
     AppArgument,
     ComponentArgument,
@@ -35,6 +36,8 @@ def list_volumes(
     """List volumes with their owner, provider, size and state."""
     session = get_session(ctx)
     found = session.client.get("volumes", app=app or None)
+    if not found["volumes"]:
+        require_known_app(session, app)
     if session.output.json or not found["volumes"]:
         session.output.print_result(found, "No volumes.")
     else:
@@ -82,7 +85,7 @@ def confirm_volumes(
     session = get_session(ctx)
     found = session.client.post("volumes", app, "confirm", body={"component": component, "provider": provider})
     lines = [f"{app}/{each['key']} is on {each['provider_id']}." for each in found["volumes"]]
-    session.output.print_result(found, "\n".join([*lines, f"Start the component with `iarnet start {app}`."]))
+    session.output.print_result(found, "\n".join([*lines, f"Start the component with `iarnet apps start {app}`."]))
 
 
 def create_volumes(
@@ -112,6 +115,8 @@ def list_saved_files(
     """List what removed instances had written outside their volumes."""
     session = get_session(ctx)
     found = session.client.get("saved-files", app=app or None)
+    if not found["saved_files"]:
+        require_known_app(session, app)
     if session.output.json or not found["saved_files"]:
         session.output.print_result(found, "No saved files.")
     else:

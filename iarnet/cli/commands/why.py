@@ -1,69 +1,55 @@
 """The `why` command."""
 
-import re
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import validate_app_name, validate_component_name
+from iarnet.cli.arguments import AppArgument, ComponentOption, validate_app_name, validate_component_name
 from iarnet.cli.commands.tasks import format_resources
 from iarnet.cli.output import ConsoleOutput, to_single_line
-from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.session import get_session
 from iarnet.errors import NotFound
 from iarnet.models.explanation import AppExplanation, DeviceOption, PlacementRecord, TaskExplanation, WaitExplanation
 from iarnet.models.placement import ProviderRejection
 from iarnet.models.quantity import format_milli_units, format_size
 
-_HINT = "See `iarnet tasks ls`, `iarnet claims ls`, `iarnet allocations ls` and `iarnet apps ls`."
+_HINT = "See `iarnet tasks ls`, `iarnet claims ls` and `iarnet providers allocations ls`."
 
 
-def explain_placement(
+def explain_app(ctx: typer.Context, app: AppArgument, component: ComponentOption = None) -> None:
+    """Explain where an application's components were placed."""
+    session, component = get_session(ctx), component and validate_component_name(component)
+    found = session.client.get("apps", validate_app_name(app), "why", component=component)
+    if session.output.json:
+        return session.output.print_json(found)
+    return _print_app(session.output, AppExplanation.model_validate(found, extra="ignore"))
+
+
+def explain_task(
     ctx: typer.Context,
-    subject: Annotated[
-        str,
-        typer.Argument(
-            metavar="ID|APP", help="ID of a task, claim or allocation, or an application's name.", show_default=False
-        ),
-    ],
-    component: Annotated[
-        str | None, typer.Argument(metavar="COMPONENT", help="Only this component.", show_default=False)
-    ] = None,
+    id: Annotated[str, typer.Argument(metavar="ID", help="A task, claim or allocation.", show_default=False)],
     attempt: Annotated[
         int | None, typer.Option(metavar="N", help="Explain this attempt instead of the last one.", min=1)
     ] = None,
 ) -> None:
     """Explain where work was placed, or why it waits."""
     session = get_session(ctx)
-    found = _fetch_explanation(session, subject, component and validate_component_name(component))
+    try:
+        found = session.client.get("placements", id)
+    except NotFound:
+        raise NotFound(f"There is no task, claim or allocation {id!r}.", where=id, hint=_HINT) from None
     if attempt:
-        found = _select_attempt(found, subject, attempt)
+        found = _select_attempt(found, id, attempt)
     if session.output.json:
-        session.output.print_json(found)
-    elif "app" in found:
-        _print_app(session.output, AppExplanation.model_validate(found, extra="ignore"))
-    else:
-        _print_task(session.output, TaskExplanation.model_validate(found, extra="ignore"))
-
-
-def _fetch_explanation(session: CliSession, subject: str, component: str | None) -> dict[str, Any]:
-    """Try the subject as an ID first, because an ID is also a valid name."""
-    if component is None and re.fullmatch("[a-z0-9]{1,32}", subject):
-        with suppress(NotFound):
-            return dict(session.client.get("placements", subject))
-        try:
-            session.client.get("apps", subject)
-        except NotFound:
-            message = f"There is no task, claim, allocation or application {subject!r}."
-            raise NotFound(message, where=subject, hint=_HINT) from None
-    return dict(session.client.get("apps", validate_app_name(subject), "why", component=component))
+        return session.output.print_json(found)
+    return _print_task(session.output, TaskExplanation.model_validate(found, extra="ignore"))
 
 
 def _select_attempt(found: dict[str, Any], subject: str, attempt: int) -> dict[str, Any]:
     if selected := [record for record in found["placements"] if record["attempt"] == attempt]:
         return found | {"placements": selected, "waiting": None}
-    hint = f"`iarnet why {subject} --json` lists the stored decisions."
+    hint = f"`iarnet tasks why {subject} --json` lists the stored decisions."
     raise NotFound(f"No decision is stored for attempt {attempt} of {subject}.", where="--attempt", hint=hint)
 
 

@@ -68,7 +68,7 @@ class _Server(MCPServer[None]):
         """Reject an unknown tool, and an unknown argument, which the SDK would ignore."""
         tool = next((each for each in await self.list_tools() if each.name == name), None)
         if tool is None and name in _list_tool_names(WriteTools):
-            hint = "The user can enable it by starting the server as `iarnet mcp --allow-writes`."
+            hint = "The user can enable it by starting the server as `iarnet node mcp --allow-writes`."
             raise Forbidden(f"The server is read-only, so {name} is disabled.", where=name, hint=hint)
         if tool is None:
             raise NotFound(f"Tool {name!r} not found.", where=name, hint="List the tools with `tools/list`.")

@@ -169,7 +169,7 @@ def _read_archive(file: Path) -> Iterator[tarfile.TarFile]:
         with tarfile.open(file, "r:") as archive:
             yield archive
     except (tarfile.TarError, KeyError, ValueError) as error:
-        hint = "Choose another one with --id. `iarnet node backups` lists them."
+        hint = "Choose another one with --id. `iarnet node backup ls` lists them."
         raise BackupCorrupt("The backup is not the archive of a node.", where="--id", hint=hint) from error
 
 

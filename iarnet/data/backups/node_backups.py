@@ -106,7 +106,7 @@ def select_backup(backups: Sequence[NodeBackup], id: str) -> NodeBackup:
         NotFound: There is none.
         InvalidInput: There is no ID, and the backups are those of several nodes.
     """
-    found, hint = [each for each in backups if id in ("", each.id)], "List them with `iarnet node backups`."
+    found, hint = [each for each in backups if id in ("", each.id)], "List them with `iarnet node backup ls`."
     if not backups:
         hint = "For scheduled backups, use the key from `iarnet backups targets key TARGET --node`."
     if not found:

@@ -75,7 +75,7 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
         raise InvalidInput(f"The backup does not fit the type of {request.app}.", where=request.app, hint=hint)
     for binding in await store.resource_bindings.list_bindings(resource=request.app):
         if binding.mount and await store.instances.list(app=binding.app):
-            hint = f"Stop it with `iarnet stop {binding.app}`, and start it again after the restore."
+            hint = f"Stop it with `iarnet apps stop {binding.app}`, and start it again after the restore."
             raise Conflict(f"{binding.app} has the files of {request.app} open.", where=binding.app, hint=hint)
     return backup
 

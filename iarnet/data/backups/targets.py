@@ -102,7 +102,7 @@ class BackupTargets:
             # Without them, restic would fall back to the role of the node's machine.
             if not all(credentials.values()):
                 message = f"A credential of the backup target {target.name} is empty."
-                raise BackupError(message, where=target.name, hint="Set it with `iarnet secrets set`.")
+                raise BackupError(message, where=target.name, hint="Set it with `iarnet env secrets set`.")
         return ResticRepository(
             name=target.name,
             location=f"s3:{target.location}" if target.kind == "s3" else target.location,

@@ -127,7 +127,7 @@ def _check_mount(binding: ResourceBinding, clients: Sequence[Component], revisio
     if binding.mount is None:
         return
     name, path = binding.resource, normalize_path(binding.mount.path)
-    undo = f"If it is already bound, first run `iarnet resources unbind {name} {binding.app}`."
+    undo = f"If it is already bound, first run `iarnet resources unbind -a {binding.app} {name}`."
     if binding.is_exclusive and not binding.read_only and (len(clients) > 1 or any(c.replicas > 1 for c in clients)):
         raise InvalidComponent(
             f"Only one instance can open {name} for writing, but it is bound to "

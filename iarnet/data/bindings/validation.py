@@ -113,7 +113,7 @@ def _check_other_bindings(
 ) -> None:
     name, app = binding.resource, binding.app
     for other in of_app:
-        hint = f"To change that binding, first run `iarnet resources unbind {other.resource} {app}`."
+        hint = f"To change that binding, first run `iarnet resources unbind -a {app} {other.resource}`."
         if other.resource == name:
             raise AlreadyExists(f"{name} is already bound to {app}.", where=name, hint=hint)
         if binding.replaces and other.replaces == binding.replaces:
@@ -132,7 +132,7 @@ async def _check_path(store: Store, binding: ResourceBinding, resource: ManagedR
     resource.require_bindable(app)
     if resource.kind != "template":
         if any(rule.kind == "deny-egress" for rule in await store.firewall.list_rules(app)):
-            hint = f"Remove the rule with `iarnet firewall rm {app} deny-egress`."
+            hint = f"Remove the rule with `iarnet services firewall rm -a {app} deny-egress`."
             raise Conflict(f"{name} runs outside IARNet, and {app} may not connect there.", where=name, hint=hint)
         return
     if not any(each.name == name and each.revision for each in await store.apps.list()):
@@ -198,7 +198,7 @@ async def _check_copy(
     for each in (await store.apps.get(binding.app), await store.apps.get(name)):
         if not await is_running(store, each):
             message = f"The data cannot be copied, because {each.name} is not running."
-            raise Conflict(message, where=each.name, hint=f"Start it with `iarnet start {each.name}`.")
+            raise Conflict(message, where=each.name, hint=f"Start it with `iarnet apps start {each.name}`.")
 
 
 def _check_variables(revision: Revision, binding: ResourceBinding) -> None:

@@ -138,7 +138,9 @@ class ConfigurationWriter:
         certificate = {"certificate": "internal"} if is_uploaded else {}
         await self.store.domains.put(Domain(**dict(spec) | certificate, app=self.app))
         if is_uploaded:
-            command = f"iarnet domains add {spec.host} {self.app} {spec.component} --replace --cert FILE --key FILE"
+            command = (
+                f"iarnet domains create -a {self.app} {spec.host} {spec.component} --replace --cert FILE --key FILE"
+            )
             self.notes.append(f"{spec.host} has an internal certificate. Upload its own with `{command}`.")
 
     async def _write_route(self, id: str, spec: RouteSpec, revision: Revision | None) -> None:

@@ -49,7 +49,7 @@ async def require_no_clients(store: Store, name: str) -> None:
             raise Conflict(
                 f"A major upgrade of {name} could lose what {client} writes after its backup.",
                 where=client,
-                hint=f"Run `iarnet stop {client}` first, and `iarnet start {client}` after the upgrade.",
+                hint=f"Run `iarnet apps stop {client}` first, and `iarnet apps start {client}` after the upgrade.",
             )
 
 
@@ -57,7 +57,7 @@ async def check_deletion(store: Store, catalog: ResourceCatalog, resource: Manag
     """Raise `Conflict` if a resource is bound, or `InvalidInput` if its data is to be deleted and cannot be."""
     name = resource.name
     if apps := [binding.app for binding in await store.resource_bindings.list_bindings(resource=name)]:
-        hint = f"Unbind it first: `iarnet resources unbind {name} {apps[0]}`."
+        hint = f"Unbind it first: `iarnet resources unbind -a {apps[0]} {name}`."
         raise Conflict(f"Resource {name} is bound to {', '.join(apps)}.", where=name, hint=hint)
     if keep_data or resource.kind == "template":
         return
@@ -95,7 +95,7 @@ def _apply_settings(
     old_env, new_env = (render_binding_env(resource_type, name, each) for each in (before, settings))
     # A plugin may return another URL.
     if bound_apps and (old_env != new_env or resource.kind == "plugin"):
-        hint = f"Unbind it first: `iarnet resources unbind {name} {bound_apps[0]}`."
+        hint = f"Unbind it first: `iarnet resources unbind -a {bound_apps[0]} {name}`."
         raise Conflict(f"The change could alter the variables of {', '.join(bound_apps)}.", where=name, hint=hint)
     return resource.model_copy(update={"settings": settings})
 

@@ -11,11 +11,11 @@ _SENTENCE_END = re.compile(r"(?<=\.) (?=[A-Z])")
 
 
 def adapt_failure(failure: DeploymentFailure, resource: str) -> DeploymentFailure:
-    """Return a failure whose hint names `iarnet resources update` instead of `iarnet retry`.
+    """Return a failure whose hint names `iarnet resources set` instead of `iarnet retry`.
 
     Advice to override something that is not a setting of a resource is left out.
     """
-    command = f"iarnet resources update {resource}"
+    command = f"iarnet resources set {resource}"
     sentences = _SENTENCE_END.split(_OVERRIDE.sub(f"{command} --set ", failure.hint))
     kept = [each for each in sentences if each and "iarnet retry" not in each]
     if len(kept) < len(sentences) and not any(command in each for each in kept):

@@ -118,7 +118,7 @@ class ResourceMonitor:
         resource = apply_url(stored, url).model_copy(update=changes)
         if (resource.url, resource.has_password) != (stored.url, stored.has_password):
             if bindings := await self.store.resource_bindings.list_bindings(resource=name):
-                hint = f"Run `iarnet resources unbind {name} {bindings[0].app}`, and restart the node."
+                hint = f"Run `iarnet resources unbind -a {bindings[0].app} {name}`, and restart the node."
                 raise InvalidUrl(f"{name} keeps its URL while it is bound.", where=name, hint=hint)
             resource = resource.model_copy(update={"health": None})
         await store_password(self.secrets, resource, url)

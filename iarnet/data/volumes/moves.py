@@ -92,7 +92,7 @@ class VolumeMover:
             )
         )
         if move.status != "running":  # an earlier attempt has recorded its refusal
-            raise Conflict(f"Move {id} has ended.", where=id, hint=f"See `iarnet moves ls {move.app}`.")
+            raise Conflict(f"Move {id} has ended.", where=id, hint=f"See `iarnet volumes moves ls {move.app}`.")
         await self._allow_target(state, plan, move)
         fault_injection.crash_if_fault_armed("move.opened")
         # The API may have recorded it first, without the application's lock.
@@ -358,7 +358,7 @@ def _describe_helpers(move: Move) -> tuple[VolumeHelper, VolumeHelper]:
 def _require_not_switched(move: Move) -> None:
     """Keep an abandoned attempt from writing to a copy that an instance has used."""
     if move.keeps_spare_copy:
-        hint = f"See `iarnet moves ls {move.app}`."
+        hint = f"See `iarnet volumes moves ls {move.app}`."
         raise Conflict(f"Move {move.id} has already switched to {move.plan.target}.", where=move.id, hint=hint)
 
 

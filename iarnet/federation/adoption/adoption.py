@@ -159,7 +159,7 @@ class AdoptionService:
         async with self._context.table.lock:
             if (current := self._context.table.find(claim.key)) and current.claim.supersedes(previous):
                 message = f"Node {current.claim.controller_name} has changed the control of {claim.app} meanwhile."
-                raise StaleEpoch(message, where=claim.app, hint="See `iarnet adopt --list`.")
+                raise StaleEpoch(message, where=claim.app, hint="See `iarnet apps adoptable`.")
             await self._context.store.controls.import_app(entry, state, deployment, project)
             await self._context.table.save(entry)
         message = f"adopted revision {claim.revision} from node {previous.controller_name}"
@@ -189,7 +189,7 @@ class AdoptionService:
         if len(claims) > 1:
             origins = ", ".join(sorted(claim.origin_name for claim in claims))
             message = f"Several nodes have deployed an application named {app}: {origins}."
-            raise Conflict(message, where=app, hint=f"Run `iarnet adopt {app} --origin NODE`.")
+            raise Conflict(message, where=app, hint=f"Run `iarnet apps adopt {app} --origin NODE`.")
         query = RecordQuery(app=app, origin_id=claims[0].origin_id) if claims else None
         record = next(iter(await self._collect_records(credentials, query)), None) if query else None
         if record and self._is_live(record.claim.controller_id):
@@ -197,13 +197,14 @@ class AdoptionService:
             raise Conflict(
                 f"Node {name} controls {app} and is running.",
                 where=app,
-                hint=f"Manage it there. If {name} has just failed, wait until `iarnet peers ls` lists it as dead.",
+                hint=f"Manage it there. If {name} has just failed, "
+                "wait until `iarnet network peers ls` lists it as dead.",
             )
         if record is None or not record.sealed_state:
             raise NotFound(
                 f"No running member has the state of an application named {app}.",
                 where=app,
-                hint="See `iarnet adopt --list`. Only the members on which an application runs keep its state.",
+                hint="See `iarnet apps adoptable`. Only the members on which an application runs keep its state.",
             )
         return record
 
@@ -262,7 +263,7 @@ class AdoptionService:
             raise Conflict(
                 f"{app} uses secrets on nodes that this node does not trust with secrets: {', '.join(untrusted)}.",
                 where="network.trust",
-                hint=f"Run `iarnet network trust {untrusted[0]}` first.",
+                hint=f"Run `iarnet network trust add {untrusted[0]}` first.",
             )
 
     async def _restore_secrets(self, state: AppState, claim: ControlClaim, project: str) -> list[str]:
@@ -291,7 +292,7 @@ class AdoptionService:
                 raise AlreadyExists(
                     f"{app} uses a secret named {name}, and this node has a different one with that name.",
                     where=name,
-                    hint=f"Remove it with `iarnet secrets rm {name}`, or adopt {app} on another admin node.",
+                    hint=f"Remove it with `iarnet env secrets rm {name}`, or adopt {app} on another admin node.",
                 )
         for name in sorted(names):
             if (secret := state.secrets.get(name)) and (
@@ -314,7 +315,8 @@ class AdoptionService:
                 raise Conflict(
                     f"{app} uses the secret {name} of the project {owner}, but would join the project {project}.",
                     where=name,
-                    hint=f"Create that project here if necessary, and run `iarnet adopt {app} --project {owner}`.",
+                    hint="Create that project here if necessary, "
+                    f"and run `iarnet apps adopt {app} --project {owner}`.",
                 )
 
     def _describe_provider(
@@ -355,7 +357,8 @@ class AdoptionService:
             raise Forbidden(
                 f"Node {self._node} is not an admin node of a network, so it cannot adopt applications.",
                 where=self._node,
-                hint="Use the node that created the network, or one that joined with `iarnet network token --admin`.",
+                hint="Use the node that created the network, "
+                "or one that joined with `iarnet network tokens create --admin`.",
             )
         if not self._exchange.publishes:
             message = f"Node {self._node} shares its database with other nodes, so it cannot adopt applications."
@@ -375,7 +378,7 @@ def _describe_losses(state: AppState) -> Iterator[str]:
     if state.app.git.declaration:
         yield (
             f"{state.app.name} was a resource, and is an ordinary application here. Its type, bindings and backups "
-            f"are not recovered. Schedule backups with `iarnet backups schedule {state.app.name}`."
+            f"are not recovered. Schedule backups with `iarnet backups schedules set {state.app.name}`."
         )
     for host in state.domains:
         yield f"The domain {host} was served by the lost controller, and is not recovered."
@@ -385,7 +388,7 @@ def _describe_losses(state: AppState) -> Iterator[str]:
         app = state.app.name
         yield (
             f"{app} runs edits that are not in its Git repository, and the next deployment replaces them. "
-            f"Export them with `iarnet code patch {app} --at deployed`."
+            f"Export them with `iarnet apps code patch {app} --at deployed`."
         )
     if state.undeployed_edit:
         yield f"The edits up to commit {state.undeployed_edit[:12]} are not recovered, unless they were deployed."

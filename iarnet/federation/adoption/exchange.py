@@ -91,7 +91,7 @@ class RecordExchange:
         """Answer an admin node's `RecordQuery` with a `RecordList`."""
         if not member.admin:
             message = f"Node {member.name} is not an admin node, so it cannot list control records."
-            raise Forbidden(message, where=member.name, hint="Run `iarnet adopt` on an admin node.")
+            raise Forbidden(message, where=member.name, hint="Run `iarnet apps adopt` on an admin node.")
         try:
             query = RecordQuery.model_validate_json(payload)
         except ValidationError:

@@ -57,7 +57,7 @@ def verify_record(credentials: SealingCredentials, record: ControlRecord, *, all
         raise Unauthorized(f"The state in the record of {claim.app} was altered.", where=claim.app, hint=_HINT)
     if not (signer.admin if claim.epoch else (signer.id, signer.name) == (claim.origin_id, claim.origin_name)):
         message = f"Node {signer.name} is not an admin node, so it cannot adopt {claim.app}."
-        raise Forbidden(message, where=signer.name, hint="Run `iarnet adopt` on an admin node.")
+        raise Forbidden(message, where=signer.name, hint="Run `iarnet apps adopt` on an admin node.")
 
 
 def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppState:

@@ -282,7 +282,7 @@ def parse_message(kind: type[_Message], payload: bytes) -> _Message:
 def require_credentials(host: GroupHost) -> NodeCredentials:
     """Return the node's credentials. Raises `Forbidden` outside a network."""
     if (credentials := host.get_credentials()) is None:
-        hint = "Run `iarnet network init`, or `iarnet network join TOKEN`."
+        hint = "Run `iarnet network create`, or `iarnet network join TOKEN`."
         raise Forbidden("Groups need a network, and this node is not a member of one.", where="network", hint=hint)
     return credentials
 

@@ -87,7 +87,7 @@ def require_free_seat(record: GroupRecord) -> None:
     """Raise `Conflict` if the group has as many members as its limit."""
     name, limit = record.charter.name, record.charter.max_members
     if len(record.members) >= limit:
-        hint = f"A member must run `iarnet groups leave {name}` first, or be revoked from the network."
+        hint = f"A member must run `iarnet network groups leave {name}` first, or be revoked from the network."
         raise Conflict(f"Group {name} is full: its member limit is {limit}.", where=name, hint=hint)
 
 

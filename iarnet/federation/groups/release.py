@@ -11,7 +11,10 @@ from iarnet.store.base import Store
 
 async def stop_group_work(store: Store, name: str, now: datetime) -> None:
     """Stop all of this node's unfinished work for a group. Idempotent."""
-    message, hint = f"Stopped because this node is no longer a member of group {name}.", "See `iarnet groups ls`."
+    message, hint = (
+        f"Stopped because this node is no longer a member of group {name}.",
+        "See `iarnet network groups ls`.",
+    )
     error = TaskError(code="Cancelled", message=message, where="placement.group", hint=hint)
     for task in await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES)):
         if task.spec.placement.group == name:

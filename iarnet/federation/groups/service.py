@@ -110,11 +110,11 @@ class GroupService:
         """
         credentials, entry = self._require_credentials(), self._find(group)
         if entry.state != "member":
-            hint = f"Run `iarnet groups join {entry.name}` first."
+            hint = f"Run `iarnet network groups join {entry.name}` first."
             raise Conflict(f"Only a member of group {entry.name} can invite others.", where=group, hint=hint)
         if node.id in entry.record.members:
             message = f"Node {node.name} is already a member of group {entry.name}."
-            raise AlreadyExists(message, where=node.name, hint=f"See `iarnet groups show {entry.name}`.")
+            raise AlreadyExists(message, where=node.name, hint=f"See `iarnet network groups show {entry.name}`.")
         records.require_free_seat(entry.record)
         invitation = records.sign_invitation(credentials, entry.id, node.id, self._clock())
         payload = GroupOffer(invitation=invitation, record=entry.record).model_dump_json().encode()
@@ -221,11 +221,11 @@ class GroupService:
                 await self.table.delete(expired)
             if (known := self.table.entries.get(entry.id)) and known.state != "invited":
                 message = f"Node {own.name} is already a member of group {entry.name}, or is still leaving it."
-                raise AlreadyExists(message, where=own.name, hint=f"See `iarnet groups ls` on {own.name}.")
+                raise AlreadyExists(message, where=own.name, hint=f"See `iarnet network groups ls` on {own.name}.")
             others = [e.invitation for e in self.table.entries.values() if e.state == "invited" and e is not known]
             from_caller = sum(each.inviter_id == member.id for each in others)
             if len(others) >= MAX_INVITATIONS or from_caller >= MAX_INVITATIONS_PER_NODE:
-                hint = f"Decline some with `iarnet groups leave` on {own.name}."
+                hint = f"Decline some with `iarnet network groups leave` on {own.name}."
                 raise Conflict(f"Node {own.name} has too many open invitations.", where=own.name, hint=hint)
             await self.table.save(entry)
         return b""
@@ -263,7 +263,10 @@ class GroupService:
         named = [entry for entry in entries if entry.name == group]
         found = [e for e in entries if e.id == group] or [e for e in named if e.state == preferred] or named
         if not found:
-            hint = "List groups with `iarnet groups ls`. To join one, ask a member to run `iarnet groups invite`."
+            hint = (
+                "List groups with `iarnet network groups ls`. To join one, "
+                "ask a member to run `iarnet network groups invite`."
+            )
             message = f"This node is not a member of group {group!r}, and has no invitation to it."
             raise NotFound(message, where=group, hint=hint)
         if len(found) > 1:
@@ -303,5 +306,5 @@ class GroupService:
 
 
 def _build_leaderless_error(name: str) -> NodeUnreachable:
-    hint = "Check the members with `iarnet peers ls`, and try again once they have elected a leader."
+    hint = "Check the members with `iarnet network peers ls`, and try again once they have elected a leader."
     return NodeUnreachable(f"The leader of group {name} does not answer.", where=name, hint=hint)

@@ -36,14 +36,14 @@ class GroupTable:
     def require_unused_name(self, name: str) -> None:
         """Raise `AlreadyExists` if `placement.group` would be ambiguous with another group of this name."""
         if self._is_name_used(name):
-            hint = f"Use another group name, or run `iarnet groups leave {name}` first."
+            hint = f"Use another group name, or run `iarnet network groups leave {name}` first."
             raise AlreadyExists(f"This node is already a member of a group named {name}.", where=name, hint=hint)
 
     async def update_record(self, group_id: str, change: Callable[[GroupRecord], GroupRecord]) -> GroupEntry:
         """Change a record, and derive this node's state from its own seat. Raises `NotFound`, or as `change` does."""
         async with self.lock:
             if (entry := self.entries.get(group_id)) is None:
-                hint = "See `iarnet groups ls` on that node."
+                hint = "See `iarnet network groups ls` on that node."
                 raise NotFound(f"The node does not know the group {group_id}.", where=group_id, hint=hint)
             record, state = change(entry.record), entry.state
             seat = record.members.get(entry.invitation.node_id)

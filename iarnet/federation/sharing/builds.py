@@ -117,7 +117,7 @@ class BorrowedBuilds:
         raise Forbidden(
             f"Node {self._scopes.leases.policy.node} does not build images for peers.",
             where="sharing.builds",
-            hint="Ask its operator to set sharing.builds, or connect an engine with `iarnet providers add`.",
+            hint="Ask its operator to set sharing.builds, or connect an engine with `iarnet providers create`.",
         )
 
     async def _describe(self, borrower: _Borrower, arguments: ImageArguments) -> ImageDescription | None:

@@ -309,7 +309,9 @@ class LeaseService:
         async with self._lock(lease_id):
             lease = self._require_cleaned_up(await self._require(lease_id))
             if lease.state != "evicted":
-                raise Conflict(f"Lease {lease_id} was not evicted.", where=lease_id, hint="See `iarnet leases ls`.")
+                raise Conflict(
+                    f"Lease {lease_id} was not evicted.", where=lease_id, hint="See `iarnet network leases ls`."
+                )
             await self._save(lease, state="released")
             await self._add_event(lease, "readmitted", "may be deployed again", actor)
         await self._notify(lease)
@@ -452,14 +454,16 @@ class LeaseService:
     async def _require(self, lease_id: str) -> PeerLease:
         if lease := next((each for each in await self._list_own() if each.id == lease_id), None):
             return lease
-        raise NotFound(f"Lease {lease_id!r} not found.", where=lease_id, hint="List leases with `iarnet leases ls`.")
+        raise NotFound(
+            f"Lease {lease_id!r} not found.", where=lease_id, hint="List leases with `iarnet network leases ls`."
+        )
 
     def _require_cleaned_up(self, lease: PeerLease) -> PeerLease:
         if lease.is_open:
-            hint = f"Run `iarnet leases evict {lease.id}` first."
+            hint = f"Run `iarnet network leases evict {lease.id}` first."
             raise Conflict(f"Lease {lease.id} is in use.", where=lease.id, hint=hint)
         if not lease.is_cleaned_up:
-            hint = "Wait until `iarnet leases ls` shows no instances."
+            hint = "Wait until `iarnet network leases ls` shows no instances."
             raise Conflict(f"The instances of lease {lease.id} are still being removed.", where=lease.id, hint=hint)
         return lease
 
@@ -468,7 +472,8 @@ class LeaseService:
             raise ProviderRefused(
                 f"The operator of node {self.policy.node} evicted {lease.app}.",
                 where=self.policy.node,
-                hint=f"Run it on another provider, or ask that operator to run `iarnet leases readmit {lease.id}`.",
+                hint="Run it on another provider, "
+                f"or ask that operator to run `iarnet network leases readmit {lease.id}`.",
             )
 
     async def _save(self, lease: PeerLease, **changes: object) -> PeerLease:

@@ -54,7 +54,7 @@ class BorrowerSecrets:
         raise NotFound(
             f"Secret {name[:200]} was not sent with the instance, and a peer's own secrets cannot be used.",
             where=name[:200],
-            hint="Store the secret on the deploying node, and trust the peer with `iarnet network trust NODE`.",
+            hint="Store the secret on the deploying node, and trust the peer with `iarnet network trust add NODE`.",
         )
 
     async def resolve(self, env: EnvVar) -> str | None:

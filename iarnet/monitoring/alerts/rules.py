@@ -70,7 +70,7 @@ BUILTIN_RULES = (
         "deployment-failed",
         "warning",
         _after("change.failed", "change.rolled-back", "push.failed", until=("change.succeeded",)),
-        "See `iarnet events`.",
+        "See `iarnet apps events`.",
     ),
     _build_rule("disk-filling", "warning", _above("disk_percent", 85, for_s=300), "Free space on the file system."),
     _build_rule("high-error-rate", "warning", _above("error_share", 0.05, for_s=300), "See `iarnet logs`."),
@@ -78,15 +78,15 @@ BUILTIN_RULES = (
         "job-failed",
         "warning",
         _after("job.failed", until=("job.succeeded",), expires_after_s=30 * _DAY_S),
-        "See `iarnet jobs`.",
+        "See `iarnet tasks jobs`.",
     ),
     _build_rule(
         "latency-anomaly",
         "warning",
         AnomalyCondition(type="anomaly", metric="p95_s", direction="above", for_s=600),
-        "See `iarnet usage`.",
+        "See `iarnet apps metrics`.",
     ),
-    _build_rule("node-lost", "critical", _above("peer_down", 0, for_s=30), "See `iarnet peers ls`."),
+    _build_rule("node-lost", "critical", _above("peer_down", 0, for_s=30), "See `iarnet network peers ls`."),
     _build_rule(
         "provider-unreachable", "critical", _above("provider_down", 0, for_s=60), "See `iarnet providers ls`."
     ),
@@ -95,7 +95,7 @@ BUILTIN_RULES = (
         "rollout-failed",
         "warning",
         _after("rollout.rolled-back", until=("rollout.promoted",)),
-        "See `iarnet events`.",
+        "See `iarnet apps events`.",
     ),
     _build_rule(
         "storage-exceeded",

@@ -164,7 +164,7 @@ def _advise_stop(
         summary=f"In {hours} hours, {app} had no requests, almost no traffic, and a peak of {cpu} cores.",
         evidence=evidence,
         monthly_saving=_estimate_saving(records, Resources(), prices),
-        command=["iarnet", "stop", app],
+        command=["iarnet", "apps", "stop", app],
     )
 
 

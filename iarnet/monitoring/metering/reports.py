@@ -32,7 +32,7 @@ from iarnet.store.interfaces.costs import CostRepository
 
 PRICE_HINT = (
     "A provider without prices is free. Set core_price, memory_price and gpu_price under `provider_attributes` in "
-    "the settings of the node that owns it, or with `iarnet providers edit PROVIDER --attribute core_price=0.02` "
+    "the settings of the node that owns it, or with `iarnet providers set PROVIDER --attribute core_price=0.02` "
     "for a registered one. Prices apply from then on."
 )
 

@@ -141,7 +141,7 @@ def read_member_certificate(certificate: bytes, authority: bytes | None) -> Memb
         raise Unauthorized(
             "The certificate was not issued to a member of this network.",
             where="certificate",
-            hint="Compare the network IDs in `iarnet network status` on both nodes.",
+            hint="Compare the network IDs in `iarnet network show` on both nodes.",
         ) from error
     member = Member(
         id=derive_node_id(public_key),

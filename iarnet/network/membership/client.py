@@ -57,7 +57,7 @@ class JoinClient:
         raise InvalidJoinToken(
             f"The node at {token.address} {problem}. The token's secret was not sent.",
             where=token.address,
-            hint="Create another token with `iarnet network token` on an admin node of the network to join.",
+            hint="Create another token with `iarnet network tokens create` on an admin node of the network to join.",
         )
 
     async def renew(
@@ -161,7 +161,7 @@ def _connection_error(address: str, error: BaseException) -> IarnetError:
             f"The server at {address} did not prove that it is the expected admin node: "
             f"{cause.verify_message.rstrip('.')}. Nothing was sent to it.",
             where=address,
-            hint="Check `iarnet network status` on the admin node, and that no proxy intercepts the connection.",
+            hint="Check `iarnet network show` on the admin node, and that no proxy intercepts the connection.",
         )
     is_timeout = isinstance(error, TimeoutError | asyncio.CancelledError | httpx.TimeoutException)
     reason = f"no answer within {REQUEST_TIMEOUT_S:g} s" if is_timeout else str(error) or "it closed the connection"
@@ -177,5 +177,5 @@ def _unexpected_response_error(address: str) -> NodeUnreachable:
     return NodeUnreachable(
         f"The server at {address} is not the join listener of an IARNet node.",
         where=address,
-        hint="Compare the address with `iarnet network status` on the admin node.",
+        hint="Compare the address with `iarnet network show` on the admin node.",
     )

@@ -254,13 +254,13 @@ class Credentials:
             raise Forbidden(
                 f"Node {member.name} is on the deny list of node {own_name}.",
                 where="network.deny",
-                hint=f"Run `iarnet network deny --remove {min(denied)}` on {own_name}.",
+                hint=f"Run `iarnet network deny rm {min(denied)}` on {own_name}.",
             )
         if lists.allow and not identifiers & lists.allow:
             raise Forbidden(
                 f"Node {member.name} is not on the allow list of node {own_name}.",
                 where="network.allow",
-                hint=f"Run `iarnet network allow {member.name}` on {own_name}.",
+                hint=f"Run `iarnet network allow add {member.name}` on {own_name}.",
             )
 
 

@@ -39,7 +39,7 @@ from iarnet.network.membership.tokens import SECRET_BYTES, JoinToken, derive_tok
 MAX_TOKENS = 1000
 # An expired token stays on record, so that its error is precise and an interrupted registration can be repeated.
 _TOKEN_RETENTION = timedelta(days=7)
-_NEW_TOKEN_HINT = "Create another one with `iarnet network token` on an admin node."
+_NEW_TOKEN_HINT = "Create another one with `iarnet network tokens create` on an admin node."
 
 
 class Issuer:
@@ -74,7 +74,7 @@ class Issuer:
         self._require_trusted_issuer()
         tokens = self._list_retained_tokens()
         if len(tokens) >= MAX_TOKENS:
-            hint = "Delete some with `iarnet network token --delete ID`. With --uses, one token admits many nodes."
+            hint = "Delete some with `iarnet network tokens rm ID`. With --uses, one token admits many nodes."
             raise Conflict(f"This node already has {MAX_TOKENS} join tokens.", where="join tokens", hint=hint)
         secret = secrets.token_bytes(SECRET_BYTES)
         token_id = derive_token_id(secret)
@@ -93,7 +93,7 @@ class Issuer:
         """Invalidate a token. Nodes that joined with it stay members. Raises `NotFound`."""
         tokens = self._list_retained_tokens()
         if tokens.pop(token_id, None) is None:
-            hint = "List the IDs with `iarnet network token --list` on the node that issued the token."
+            hint = "List the IDs with `iarnet network tokens ls` on the node that issued the token."
             raise NotFound("This node has no join token with that ID.", where="token ID", hint=hint)
         self._files.update_enrollment(tokens=tokens)
 
@@ -180,7 +180,7 @@ class Issuer:
                 "new members and revoke others. Replace that key now with `iarnet network rotate-ca`."
             )
         if not name:
-            warnings.append("This node knows no member with that ID. Check it with `iarnet peers`.")
+            warnings.append("This node knows no member with that ID. Check it with `iarnet network peers`.")
         if not self._directory.list_connected_names(excluding=node_id):
             warnings.append("No other member is connected. Members learn of the revocation when they reconnect.")
         return RevokedNode(id=node_id, name=name, revocation_version=revocations.version, warnings=tuple(warnings))
@@ -271,7 +271,7 @@ class Issuer:
         # Revoking a name twice succeeds, and a revoked node's successor with the same name is not ambiguous.
         found = self._directory.find_ids(node) or named[:1]
         if not found:
-            hint = "List the members with `iarnet peers`, or pass the node's ID."
+            hint = "List the members with `iarnet network peers`, or pass the node's ID."
             raise NotFound(f"No member is named {node}.", where=node, hint=hint)
         if len(found) > 1:
             hint = f"Pass one of their IDs: {', '.join(found)}."

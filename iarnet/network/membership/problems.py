@@ -1,4 +1,4 @@
-"""Conditions of a member that need an operator, as `iarnet network status` lists them."""
+"""Conditions of a member that need an operator, as `iarnet network show` lists them."""
 
 from datetime import datetime
 from itertools import islice

@@ -90,6 +90,6 @@ def parse_rotation(document: bytes) -> Rotation:
 def _parse_recovery_key(text: str) -> Ed25519PrivateKey:
     match = re.fullmatch(re.escape(_KEY_PREFIX) + "([0-9a-f]{64})", text.strip())
     if not match:
-        hint = f"Copy the whole key that `iarnet network init` printed. It starts with `{_KEY_PREFIX}`."
+        hint = f"Copy the whole key that `iarnet network create` printed. It starts with `{_KEY_PREFIX}`."
         raise InvalidInput("The recovery key is malformed or incomplete.", where="recovery key", hint=hint)
     return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(match[1]))

@@ -73,11 +73,11 @@ class Rotator:
             raise InvalidInput("This is not the recovery key that this node trusts.", where="recovery key", hint=hint)
         counts = Counter([own.id, own.name, *(text for each in others for text in (each.id, each.name))])
         if repeated := [text for text, count in counts.items() if count > 1]:
-            hint = "Compare the IDs with `iarnet network status` on each node, and exclude the impostor."
+            hint = "Compare the IDs with `iarnet network show` on each node, and exclude the impostor."
             raise InvalidInput(f"Two members would have the name or ID {repeated[0]}.", where="members", hint=hint)
         for each in others:
             if not certificates.is_node_id(each.id) or certificates.is_node_id(each.name):
-                hint = "Use the name and the ID that `iarnet network status` shows on that node."
+                hint = "Use the name and the ID that `iarnet network show` shows on that node."
                 raise InvalidInput(f"The name or ID of {each.name} is invalid.", where="members", hint=hint)
         kept = (each for each in self.list_candidates(peers) if each.id in counts)
         if names := [each.name for each in kept if each.lacks_recovery_key and each.status == "alive"]:

@@ -277,7 +277,7 @@ class Membership:
                 f"This node is now a member, but is not connected to any other member. {reasons}",
                 where="peer address",
                 hint="The node keeps trying, and needs no new token. Fix the cause, then check `iarnet network "
-                "status`. Other nodes dial a member at its network.advertise_addr.",
+                "show`. Other nodes dial a member at its network.advertise_addr.",
             )
 
     async def leave(self, *, force: bool, actor: str = SYSTEM_ACTOR) -> None:
@@ -295,7 +295,7 @@ class Membership:
                     "No other admin node is running. If this is the last one, leaving deletes the key of the "
                     "network's CA: no node can join, renew its certificate or be revoked afterwards.",
                     where=self.name,
-                    hint="Invite another admin node with `iarnet network token --admin`, or pass --force.",
+                    hint="Invite another admin node with `iarnet network tokens create --admin`, or pass --force.",
                 )
             if self.hooks:
                 await self.hooks.announce_departure()
@@ -429,7 +429,7 @@ class Membership:
         changes = self._files.state.policy_changes
         listed = getattr(changes.resolve_lists(self._settings), list_name)
         if missing := [node for node in remove if node not in listed]:
-            hint = "Use the name or ID that `iarnet network status` shows."
+            hint = "Use the name or ID that `iarnet network show` shows."
             raise NotFound(f"{missing[0]} is not on the {list_name} list.", where=missing[0], hint=hint)
         changes = changes.set_entries(list_name, remove, is_listed=False)
         await self._change_policy(changes.set_entries(list_name, add, is_listed=True))
@@ -608,7 +608,7 @@ class Membership:
             certificates.read_member_certificate(enrollment.certificate, enrollment.authority)
             Credentials(self._files.key, enrollment, self._clock)
         except (Unauthorized, ValueError) as error:
-            hint = "Check `iarnet network status` on the admin node."
+            hint = "Check `iarnet network show` on the admin node."
             raise Conflict(f"The admin node sent unusable credentials: {error}", where=address, hint=hint) from error
         return enrollment
 
@@ -740,7 +740,7 @@ class Membership:
 
     def _require_member(self) -> _Member:
         if self._member is None:
-            hint = "Create one with `iarnet network init`, or run `iarnet network join TOKEN`."
+            hint = "Create one with `iarnet network create`, or run `iarnet network join TOKEN`."
             raise Conflict("This node is not a member of a network.", where=self.name, hint=hint)
         return self._member
 

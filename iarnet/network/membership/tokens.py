@@ -87,5 +87,5 @@ def _malformed_token_error() -> InvalidJoinToken:
     return InvalidJoinToken(
         "The join token is malformed or incomplete.",
         where="join token",
-        hint=f"Copy the whole token that `iarnet network token` prints. It starts with `iarnet{_VERSION}.`.",
+        hint=f"Copy the whole token that `iarnet network tokens create` prints. It starts with `iarnet{_VERSION}.`.",
     )

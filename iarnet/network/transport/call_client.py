@@ -58,7 +58,7 @@ class CallClient:
                 return await self._call_unary(node_id, request, deadline.when() or 0.0)
         name = location.name if (location := self._locate(node_id)) else node_id
         message = f"The node {name} did not answer the call {method} within {timeout_s:g} s."
-        raise NodeUnreachable(message, where=name, hint="See its status in `iarnet peers`, and retry.")
+        raise NodeUnreachable(message, where=name, hint="See its status in `iarnet network peers`, and retry.")
 
     @asynccontextmanager
     async def open_stream(
@@ -148,7 +148,7 @@ class CallClient:
             if loop.time() >= deadline:
                 shown = sanitize_text(node_id[:100])
                 message = f"The node {shown} is not among the peers that this node knows."
-                raise NodeUnreachable(message, where=shown, hint="See `iarnet peers`.")
+                raise NodeUnreachable(message, where=shown, hint="See `iarnet network peers`.")
             await asyncio.sleep(_LOCATE_INTERVAL_S)
         return location
 

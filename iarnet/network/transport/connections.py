@@ -165,7 +165,7 @@ class ConnectionPool:
 def create_closed_error(name: str) -> IarnetError:
     """Return the error for a call of a node that is stopping or leaving its network."""
     message = f"Cannot call the node {name}: this node is disconnecting from the network."
-    return NodeUnreachable(message, where=name, hint="See `iarnet network status`.")
+    return NodeUnreachable(message, where=name, hint="See `iarnet network show`.")
 
 
 async def _check_connection(channel: grpc.aio.Channel, address: str) -> None:
@@ -215,5 +215,5 @@ def _explain_failure(name: str, results: Sequence[object]) -> IarnetError:
     reasons = " ".join(dict.fromkeys(result.message for result in results if isinstance(result, IarnetError)))
     message = f"Cannot reach the node {name}. {reasons or 'It accepts no connections and has no relay.'}"
     return NodeUnreachable(
-        message, where=name, hint="Check that it is running, and see its status in `iarnet peers`."
+        message, where=name, hint="Check that it is running, and see its status in `iarnet network peers`."
     )

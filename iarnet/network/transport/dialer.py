@@ -20,7 +20,7 @@ from iarnet.network.transport.status import decode_refusal
 from iarnet.rpc.peer_pb2 import Frame
 
 _NONCE_BYTES = 32
-_JOIN_HINT = "Run `iarnet network token` on an admin node, and `iarnet network join TOKEN` on that node."
+_JOIN_HINT = "Run `iarnet network tokens create` on an admin node, and `iarnet network join TOKEN` on that node."
 
 
 class GrpcDialer:
@@ -98,7 +98,7 @@ class GrpcDialer:
             message = (
                 f"The certificate of the node at {address} has expired or is not yet valid, by this node's clock."
             )
-            hint = f"{handshake.CLOCK_HINT} If they agree, see `iarnet network status` on that node."
+            hint = f"{handshake.CLOCK_HINT} If they agree, see `iarnet network show` on that node."
             return Unauthorized(message, where=address, hint=hint)
         if "CERTIFICATE_VERIFY_FAILED" in details or "verification" in details.lower():
             message = (

@@ -121,7 +121,9 @@ class PlaintextExchange:
     async def ping(self, node_id: str) -> float:
         """Exchange with a peer now, and return the round-trip time in seconds. Raises like `GossipService.ping`."""
         if node_id not in self._peers:
-            raise NotFound(f"The peer {node_id[:100]!r} is unknown.", where="node", hint="See `iarnet peers`.")
+            raise NotFound(
+                f"The peer {node_id[:100]!r} is unknown.", where="node", hint="See `iarnet network peers`."
+            )
         name, contact = self._peers[node_id].info.name, self._book.find_node(node_id)
         if contact is None or await self._exchange(contact) != node_id:
             hint = "Give it a `peer_listen_addr` that this node can reach."

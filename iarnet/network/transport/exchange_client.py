@@ -100,7 +100,8 @@ def _explain_failure(failure: grpc.aio.AioRpcError, address: str) -> IarnetError
             f"The node at {address} closed the plaintext connection. A member of a network accepts only members, "
             "and a node with `tls` or `grpc.tls` enabled accepts peers only after it has joined a network.",
             where=address,
-            hint="Run `iarnet network token` on an admin node of its network, and `iarnet network join TOKEN` here. "
-            "If it has no network, run `iarnet network init` there.",
+            hint="Run `iarnet network tokens create` on an admin node of its network, "
+            "and `iarnet network join TOKEN` here. "
+            "If it has no network, run `iarnet network create` there.",
         )
     return create_unreachable_error(address, details)

@@ -134,7 +134,9 @@ class Relay:
     async def _request_callback(self, caller_id: str, node_id: str) -> AsyncIterator[PeerStream]:
         name = self._credentials.member.name
         if node_id not in self._links:
-            raise NodeUnreachable(f"It has no link to its relay {name}.", where=name, hint="See `iarnet peers`.")
+            raise NodeUnreachable(
+                f"It has no link to its relay {name}.", where=name, hint="See `iarnet network peers`."
+            )
         self._check_limits(caller_id, node_id)
         token = secrets.token_bytes(_TOKEN_BYTES)
         callback = self._callbacks[node_id, token] = _Callback(asyncio.get_running_loop().create_future())
@@ -143,7 +145,9 @@ class Relay:
             self._links[node_id][-1].request_callback(token)
             await asyncio.wait([callback.stream], timeout=self._timeout_s)
             if not callback.stream.done():
-                raise NodeUnreachable(f"It did not answer its relay {name}.", where=name, hint="See `iarnet peers`.")
+                raise NodeUnreachable(
+                    f"It did not answer its relay {name}.", where=name, hint="See `iarnet network peers`."
+                )
             yield callback.stream.result()
         finally:
             callback.finished.set()

@@ -188,7 +188,7 @@ def check_payload_size(size_bytes: int, where: str) -> None:
 def create_lost_error(name: str, reason: str) -> IarnetError:
     """Return the error for a call that a connection did not carry to its end."""
     message = f"The connection to the node {name} was lost: {sanitize_text(reason).rstrip('.')}."
-    return NodeUnreachable(message, where=name, hint="See its status in `iarnet peers`, and retry.")
+    return NodeUnreachable(message, where=name, hint="See its status in `iarnet network peers`, and retry.")
 
 
 @asynccontextmanager

@@ -86,7 +86,8 @@ def base_image_error(request: BuildRequest, image: str, reason: str, log: tuple[
         f"Pulling base image {image} of {request.component} failed: {reason}",
         where=dockerfile_location(request),
         hint="Check the image name, load the image on the engine, or set a replacement in builds.base_images. A "
-        "private image requires `iarnet registries login`. If only the engine can resolve the registry's host, add "
+        "private image requires `iarnet admin registries set`. "
+        "If only the engine can resolve the registry's host, add "
         "it to builds.allowed_hosts.",
         component=request.component,
         log=log,

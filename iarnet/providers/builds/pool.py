@@ -183,8 +183,10 @@ class BuilderPool:
             f"{component} must be built, but this node has no Docker engine{kind}.",
             where=component,
             component=component,
-            hint="Start Docker on this machine, set docker.host, or connect an engine with `iarnet providers add`. "
-            "To build on a peer, set sharing.builds on that node, and run `iarnet network trust NODE` on this one.",
+            hint="Start Docker on this machine, set docker.host, "
+            "or connect an engine with `iarnet providers create`. "
+            "To build on a peer, set sharing.builds on that node, "
+            "and run `iarnet network trust add NODE` on this one.",
         )
 
     async def _choose_engine(self, engines: Sequence[BuildEngine], image: str) -> BuildEngine:

@@ -82,14 +82,15 @@ class EngineDevices:
                 f"{spec.component} requires a GPU or another device, but has none on provider {self._provider_id}.",
                 where=self._provider_id,
                 component=spec.component,
-                hint="Deploy it to a provider with such a device. See `iarnet gpus`.",
+                hint="Deploy it to a provider with such a device. See `iarnet providers gpus`.",
             )
         if problem := await self._find_problem(spec.devices):
             raise InsufficientCapacity(
                 problem,
                 where=self._provider_id,
                 component=spec.component,
-                hint="See `iarnet gpus`. To move an application to another device, stop it and start it again.",
+                hint="See `iarnet providers gpus`. To move an application to another device, "
+                "stop it and start it again.",
             )
 
     async def _find_problem(self, grants: Sequence[DeviceGrant]) -> str:

@@ -28,7 +28,7 @@ _HINTS = (
     ("not found", "Check the image name and tag."),
     ("no such host", "The engine's host can't reach the registry. Build or load the image on that host."),
     ("dial tcp", "The engine's host can't reach the registry. Build or load the image on that host."),
-    ("toomanyrequests", "The registry's rate limit was reached. Wait, or run `iarnet registries login`."),
+    ("toomanyrequests", "The registry's rate limit was reached. Wait, or run `iarnet admin registries set`."),
     ("no space left", "Free disk space on the engine's host."),
 )
 # How the engine reports a connection to the registry that broke. A registry that it never reached is not retried.
@@ -128,7 +128,7 @@ class ImageFetcher:
             "Check that `docker pull` works for this image on the engine's host.",
         )
         if is_access_denied(reason):
-            login = f"iarnet registries login {parse_registry(image)} --username NAME"
+            login = f"iarnet admin registries set {parse_registry(image)} --username NAME"
             hint = f"Check the image name. A private image requires a credential: `{login}`."
         return ImageUnavailable(
             f"Pulling image {image} failed: {reason}", where=self._engine.connection.url, hint=hint

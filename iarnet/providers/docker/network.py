@@ -111,7 +111,8 @@ class DockerNetworks:
             raise InsufficientCapacity(
                 f"The network of {app} has {len(addresses)} service addresses, but {address_count} are needed.",
                 where=self._names.network(app),
-                hint=f"Run `iarnet stop {app}` and deploy again. The network is then recreated with a larger subnet.",
+                hint=f"Run `iarnet apps stop {app}` and deploy again. "
+                "The network is then recreated with a larger subnet.",
             )
         if address_count > 1 and network.services:
             await self._routes.ensure(app, network.services, network.bridge)

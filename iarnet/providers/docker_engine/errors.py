@@ -116,7 +116,7 @@ def _from_api_error(error: docker.errors.APIError, where: str) -> IarnetError:
     if error.status_code == 409:
         return Conflict(message, where=where)
     if _NO_ADDRESS in message:
-        hint = "Run `iarnet stop APP` and deploy again. The network is then recreated with a larger subnet."
+        hint = "Run `iarnet apps stop APP` and deploy again. The network is then recreated with a larger subnet."
         return InsufficientCapacity("The application's network has no free IP addresses.", where=where, hint=hint)
     if _NO_SPACE in message:
         return ProviderError(

@@ -192,7 +192,7 @@ def _format_auth(credential: RegistryCredential) -> dict[str, str]:
 def _push_error(target: str, reason: str, engine_url: str) -> ProviderError:
     registry, message = parse_registry(target), f"Pushing image {target} failed: {reason}"
     if is_access_denied(reason):
-        hint = f"Store a credential that may push: `iarnet registries login {registry} --username NAME`."
+        hint = f"Store a credential that may push: `iarnet admin registries set {registry} --username NAME`."
         return ImageUnavailable(message, where=registry, hint=hint)
     if "HTTP response to HTTPS client" in reason or "x509" in reason:
         hint = f"Install the registry's CA on the engine's host, or add {registry} to its `insecure-registries`."

@@ -67,7 +67,7 @@ class ClusterGatewayPods:
             f"The gateway pod on {self._cluster.provider_id}, which connects {app} to other providers, is not ready"
         )
         if deployment is None:
-            return f"{problem}: its Deployment is missing. Run `iarnet restart {app}` to create it again."
+            return f"{problem}: its Deployment is missing. Run `iarnet apps restart {app}` to create it again."
         found = pods[-1] if pods else deployment
         reason = _find_failure(found).rstrip(".: ") or (
             "it fails its probe or is starting" if pods else "none exists"

@@ -278,5 +278,5 @@ class ClusterImages:
                 f"Image {image} is built for {local.architecture}, but {self._provider_id} is {architecture}.",
                 where=image,
                 hint=f"Use an image for {architecture}, or add an {architecture} Docker engine to build it: "
-                "`iarnet providers add`.",
+                "`iarnet providers create`.",
             )

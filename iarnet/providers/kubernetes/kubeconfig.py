@@ -95,7 +95,7 @@ def select_context(text: str, context: str = "") -> KubeContext:
     document = _load_document(text)
     name = context or document.get("current-context")
     if not name or not isinstance(name, str):
-        raise _invalid("The kubeconfig has no current context.", "Name one with --context.")
+        raise _invalid("The kubeconfig has no current context.", "Name one with --kube-context.")
     entry = _find_entry(document, "context", name)
     cluster = _find_entry(document, "cluster", entry.get("cluster"))
     user = _find_entry(document, "user", entry["user"]) if entry.get("user") else {}
@@ -152,7 +152,8 @@ def _require_allowed(fields: dict[str, Any], allowed: Mapping[str, type]) -> Non
         if key in _INLINE_FIELDS:
             raise _invalid(
                 f"The kubeconfig names a file ({key}), which a node does not read for a registration.",
-                f"Use {_INLINE_FIELDS[key]}, or `iarnet providers add ID --kubeconfig FILE`, which embeds the file.",
+                f"Use {_INLINE_FIELDS[key]}, or `iarnet providers create ID --kubeconfig FILE`, "
+                "which embeds the file.",
             )
         if key not in allowed:
             hint = f"Remove it. The supported fields are: {', '.join(allowed)}."

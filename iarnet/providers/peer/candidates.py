@@ -146,7 +146,7 @@ def _describe_state(info: ProviderInfo, peer: Peer, provider: AdvertisedProvider
     problem = ""
     if status == "unreachable":
         problem = f"Node {peer.info.name} " + ("cannot reach it." if peer.status == "alive" else "does not answer.")
-    hint = "See `iarnet peers ls`, and `iarnet providers ls` on that node." if problem else ""
+    hint = "See `iarnet network peers ls`, and `iarnet providers ls` on that node." if problem else ""
     total = _get_limit(provider)
     used = total.minus(provider.available)
     return ProviderState(

@@ -127,7 +127,7 @@ def validate_result(kind: Any, document: JsonValue, *, verbatim: bool = False) -
 def translate_error(error: IarnetError, provider_id: str) -> IarnetError:
     """Return an error of the owner or of the connection as one that the provider contract allows."""
     if isinstance(error, NodeUnreachable | StoreUnavailable | Unauthorized):
-        hint = error.hint or "See `iarnet peers ls`."
+        hint = error.hint or "See `iarnet network peers ls`."
         return ProviderUnavailable(error.message, where=provider_id, hint=hint)
     if not isinstance(error, _PROVIDER_ERRORS):
         return ProviderError(error.message, where=provider_id, hint=error.hint or "See the log of that node.")

@@ -93,7 +93,7 @@ class PeerConnection:
 
     def _unavailable_error(self) -> ProviderUnavailable:
         message = self._problem or f"Provider {self.provider_id} does not respond."
-        return ProviderUnavailable(message, where=self.provider_id, hint="See `iarnet peers ls`.")
+        return ProviderUnavailable(message, where=self.provider_id, hint="See `iarnet network peers ls`.")
 
 
 class GuardedStream:

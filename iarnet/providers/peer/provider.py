@@ -263,7 +263,9 @@ class PeerProvider:
                         provider_id=self.info.id, kind=event.kind, instance=self._accept(event.instance)
                     )
         raise ProviderUnavailable(
-            f"Provider {self.info.id} closed its event stream.", where=self.info.id, hint="See `iarnet peers ls`."
+            f"Provider {self.info.id} closed its event stream.",
+            where=self.info.id,
+            hint="See `iarnet network peers ls`.",
         )
 
     async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
@@ -277,7 +279,9 @@ class PeerProvider:
         try:
             report = await self._call(methods.CHECK_HEALTH, NoArguments())
         except IarnetError as error:
-            return ProviderHealth(reachable=False, problem=error.message, hint=error.hint or "See `iarnet peers ls`.")
+            return ProviderHealth(
+                reachable=False, problem=error.message, hint=error.hint or "See `iarnet network peers ls`."
+            )
         if report.health.reachable:
             found = {"architecture": report.architecture, "capabilities": report.capabilities}
             self.info = self.info.model_copy(update=found)

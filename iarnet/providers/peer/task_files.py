@@ -75,7 +75,7 @@ async def _open_transfer(scope: ProviderScope) -> AsyncIterator[IO[bytes]]:
             with file_archive.open_spool() as file:
                 yield file
     except TimeoutError:
-        raise ProviderUnavailable("The transfer of files timed out.", hint="See `iarnet peers ls`.") from None
+        raise ProviderUnavailable("The transfer of files timed out.", hint="See `iarnet network peers ls`.") from None
     except PayloadTooLarge as error:
         error.hint = f"Use fewer or smaller files, or ask the owner of the provider to raise {error.where}."
         raise

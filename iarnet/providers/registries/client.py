@@ -201,7 +201,7 @@ class _Session:
         return ImageUnavailable(
             f"Registry {self._registry} {problem}.",
             where=self._registry,
-            hint=f"Store a valid credential: `iarnet registries login {self._registry} --username NAME`.",
+            hint=f"Store a valid credential: `iarnet admin registries set {self._registry} --username NAME`.",
         )
 
     async def _get_from_registry(self, path: str) -> _Response:

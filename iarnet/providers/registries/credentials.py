@@ -46,7 +46,7 @@ class RegistryCredentials:
         """Delete a project's credential for a registry. Raises `NotFound`."""
         async with self._lock:
             if registry not in await self.list_usernames(project):
-                hint = "List the stored credentials with `iarnet registries ls`."
+                hint = "List the stored credentials with `iarnet admin registries ls`."
                 raise NotFound(f"No credential is stored for {registry}.", where=registry, hint=hint)
             await self._secrets.delete(_build_prefix(project, registry))
 

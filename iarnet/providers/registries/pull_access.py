@@ -45,5 +45,5 @@ class PullAccess:
             f"Image {image} does not exist, or project {project} may not pull it.",
             where=image,
             hint="Check the image name. A private image requires a credential: "
-            f"`iarnet registries login {registry} --username NAME`.",
+            f"`iarnet admin registries set {registry} --username NAME`.",
         )

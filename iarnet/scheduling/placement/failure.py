@@ -24,7 +24,7 @@ from iarnet.scheduling.placement.filters import (
 from iarnet.scheduling.placement.provider_ranks import Ranking
 
 _NO_PROVIDER_HINT = (
-    "Start Docker on this machine, or connect a provider with `iarnet providers add`. `iarnet "
+    "Start Docker on this machine, or connect a provider with `iarnet providers create`. `iarnet "
     "providers ls` lists them."
 )
 _SMALL_OVERRIDES = {

@@ -142,7 +142,7 @@ def filter_by_trust(demands: Sequence[PlacementDemand], state: ProviderState) ->
         if demand.needs_secrets and not state.info.trusted_with_secrets:
             return (
                 f"{demand.component} uses secrets, and the provider's node is not trusted with them (run `iarnet "
-                f"network trust {state.info.node_id}`)"
+                f"network trust add {state.info.node_id}`)"
             )
     return None
 

@@ -104,4 +104,4 @@ def _require_declared(quota: Quota, lease: Lease, held: Sequence[Lease]) -> None
 
 
 def _suggest_raising(project: str) -> str:
-    return f"or ask an administrator to raise the quota. See `iarnet quotas show {project}`."
+    return f"or ask an administrator to raise the quota. See `iarnet admin quotas show {project}`."

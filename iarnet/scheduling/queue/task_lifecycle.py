@@ -27,7 +27,7 @@ from iarnet.secrets.base import qualify_secret_name
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
 
 _APPLICATION_ADVICE = re.compile(
-    r"iarnet (retry|deploy|stop|status) |--set |\b(component|deploy|deployment|repository)\b", re.I
+    r"iarnet (retry|deploy|apps stop|status) |--set |\b(component|deploy|deployment|repository)\b", re.I
 )
 
 
@@ -64,7 +64,8 @@ def find_interruption(task: Task) -> tuple[TaskOutcome, TaskError] | None:
         hint = "Set retries to have it run again, raise its priority, or make it non-preemptible."
         if attempt.preemption.overuse:
             hint = (
-                f"Set retries to have it wait for the quota and run again. See `iarnet quotas show {task.project}`."
+                "Set retries to have it wait for the quota and run again. "
+                f"See `iarnet admin quotas show {task.project}`."
             )
         return "failed", TaskError(code=PREEMPTED_CODE, message=attempt.preemption.describe(), hint=hint)
     if member := attempt.failed_member:
@@ -126,7 +127,7 @@ def record_storage_stop(task: Task, instance: Instance) -> Task:
 
 def describe_lost_device(instance: Instance) -> TaskError:
     """Return the error of an attempt whose instance has a `device_problem`."""
-    hint = "See `iarnet gpus`. Set retries to have such a task run again on a healthy device."
+    hint = "See `iarnet providers gpus`. Set retries to have such a task run again on a healthy device."
     return TaskError(code="DeviceLost", message=instance.device_problem, where=instance.provider_id, hint=hint)
 
 

@@ -379,7 +379,10 @@ def _count_devices(demand: PlacementDemand, state: ProviderState) -> int:
 def _suggest_request(demand: PlacementDemand, state: ProviderState) -> str:
     lacks_gpus = demand.resources.gpu_millis and not state.capacity.total.gpu_millis
     if lacks_gpus or (not _list_shortages(demand.resources, state) and describe_device_shortage([demand], state)):
-        return "Request devices that `iarnet gpus` lists. If one is missing there, run `iarnet doctor` on its node."
+        return (
+            "Request devices that `iarnet providers gpus` lists. If one is missing there, "
+            "run `iarnet doctor` on its node."
+        )
     return f"Request at most {_describe_room(demand.resources, state)}, or add a larger provider."
 
 

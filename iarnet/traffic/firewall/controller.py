@@ -181,7 +181,8 @@ class FirewallController:
             raise ProviderRefused(
                 f"{rule.source_app} cannot reach {rule.app} from {info.id}: {reason.removesuffix('.')}.",
                 where=info.id,
-                hint=f"See `iarnet events {rule.app}`, or place {rule.source_app} on the provider of {rule.app}.",
+                hint=f"See `iarnet apps events {rule.app}`, "
+                f"or place {rule.source_app} on the provider of {rule.app}.",
             )
         if error:
             raise error

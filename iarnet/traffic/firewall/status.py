@@ -88,7 +88,7 @@ class AppFirewall:
             if id in self.providers and self.providers[id].status == "unreachable":
                 return "pending", f"Provider {id} is unreachable."
             if rule.source_app and id not in self.layout.hosts:
-                return "pending", f"{rule.app} has no tunnel from {id} yet; see `iarnet events {rule.app}`."
+                return "pending", f"{rule.app} has no tunnel from {id} yet; see `iarnet apps events {rule.app}`."
             if id not in self.states or rule not in self.states[id].applied:
                 return "pending", f"Provider {id} has not confirmed it yet."
         return "enforced", ""

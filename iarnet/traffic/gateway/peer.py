@@ -153,7 +153,7 @@ class PeerGateway(StoredGateway):
     async def _request(self, method: str, request: Value | None, kind: type[Response], timeout_s: float) -> Response:
         """Call the owner, and raise only `StaleEpoch` and the errors of the `Gateway` contract."""
         payload = request.model_dump_json(exclude_defaults=True).encode() if request else b""
-        where, hint = self._provider_id, "See `iarnet peers ls`."
+        where, hint = self._provider_id, "See `iarnet network peers ls`."
         try:
             async with asyncio.timeout(timeout_s):
                 reply = await self._call(method, payload, timeout_s)

@@ -189,7 +189,7 @@ class ServiceRegistry:
         configs = await self._repository.list_configs(service, limit=1 if version is None else None)
         if found := next((each for each in (*configs, ServiceConfig()) if version in (None, each.version)), None):
             return found
-        hint = f"List the kept versions with `iarnet services history {service.name}`."
+        hint = f"List the kept versions with `iarnet services config history {service.name}`."
         raise NotFound(f"The configuration of {service.name} has no version {version}.", where="version", hint=hint)
 
     async def set_config(self, service: ServiceId, update: ServiceConfigUpdate, actor: str) -> ServiceConfig:

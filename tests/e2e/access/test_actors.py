@@ -47,14 +47,14 @@ def test_changes_record_their_actor(running: NodeProcess, repositories: Path, do
     expected = [("deploy", "local-admin"), ("heal", "system"), ("heal", "temporal-client"), ("retry", "local-admin")]
     assert list_actors(running, "acted") == expected
     assert list_event_actors(running, "acted", "change.started") == [actor for _, actor in expected]
-    assert "temporal-client" in running.ok("status", "acted", "--deployments").out
-    assert "change.started  system" in running.ok("events", "acted").out
+    assert "temporal-client" in running.ok("deployments", "ls", "acted").out
+    assert "change.started  system" in running.ok("apps", "events", "acted").out
     assert "retry succeeded (local-admin)" in running.ok("status", "acted").out
 
 
 def test_volume_deletion_records_its_actor(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "stored", worker("idle", stop_grace_period="1s", volumes="{data: /data}"))
     running.ok("deploy", source.url, "--name", "stored")
-    running.ok("stop", "stored")
+    running.ok("apps", "stop", "stored")
     assert running.api("DELETE", "/api/v1/volumes/stored/idle/data?force=true").status_code == 204
     assert list_event_actors(running, "stored", "reconcile.remove") == ["local-admin"]

@@ -52,7 +52,7 @@ def test_only_a_trusted_proxy_names_the_source(node: NodeProcess) -> None:
 
 def test_every_change_is_recorded_across_a_crash(node: NodeProcess) -> None:
     checkpoint = node.directory / "checkpoint.json"
-    checkpoint.write_text(node.ok("audit", "checkpoint").out)
+    checkpoint.write_text(node.ok("admin", "audit", "checkpoint").out)
     (node.directory / "app.created").touch()
     with pytest.raises(httpx.TransportError):
         node.api("POST", "/api/v1/apps", {"name": "audited", "url": f"file://{node.directory}/missing"})
@@ -76,4 +76,4 @@ def test_every_change_is_recorded_across_a_crash(node: NodeProcess) -> None:
     assert ("local-admin", "workflow.start", "task.byhand") in found
     actions = sorted(record["action"] for record in list_records(node, "action=resource"))
     assert actions == ["resource.allocate"] * 2 + ["resource.release"] * 2
-    node.ok("audit", "verify", "--checkpoint", str(checkpoint))
+    node.ok("admin", "audit", "verify", "--checkpoint", str(checkpoint))

@@ -36,20 +36,29 @@ def test_preview_gets_only_what_its_policy_names(tmp_path: Path, docker_url: str
     ):
         git.required = BASIC
         node.api("PUT", "/api/v1/secrets/credentials/git", {"value": TOKEN, "urls": [git.origin]}).raise_for_status()
-        assert f"git credential for {git.origin}" in node.ok("secrets", "ls").out
+        assert f"git credential for {git.origin}" in node.ok("env", "secrets", "ls").out
         variables = ("--env", "X_JDBC=jdbc:postgresql://h/d?user=u&password=CANARY", "--env", "TITLE=Shop")
         node.ok(
             "deploy", f"{git.origin}/shop", "--name", "scoped", "--ref", "main", "--credential", "git", *variables
         )
 
-        refused = node.cli("previews", "create", "scoped", "feat")
+        refused = node.cli("environments", "previews", "create", "-a", "scoped", "feat")
         for text in ("Withheld from scoped-br-feat: TITLE, X_JDBC.", "Submodule payroll", "--repository URL"):
             assert text in refused.out + refused.err
         assert {header for path, header in git.requests if "payroll" in path} == {None}
 
         node.ok(
-            "previews", "configure", "scoped", "--inherit-variable", "TITLE", "--repository", f"{git.origin}/payroll"
+            "environments",
+            "preview-policy",
+            "set",
+            "scoped",
+            "--inherit-variable",
+            "TITLE",
+            "--repository",
+            f"{git.origin}/payroll",
         )
-        node.ok("previews", "create", "scoped", "feat")
-        shown = node.ok("exec", "scoped-br-feat", "web", "sh", "-c", "cat /src/*/file; echo $TITLE ${X_JDBC-unset}")
+        node.ok("environments", "previews", "create", "-a", "scoped", "feat")
+        shown = node.ok(
+            "exec", "-a", "scoped-br-feat", "web", "sh", "-c", "cat /src/*/file; echo $TITLE ${X_JDBC-unset}"
+        )
         assert shown.out.strip() == "librarypayrollShop unset"

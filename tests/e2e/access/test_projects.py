@@ -20,8 +20,8 @@ def test_two_users_deploy_to_their_own_projects(running: NodeProcess, repositori
     for user, project in (("ada", "vision"), ("bob", "speech")):
         tokens[user] = add_user_over_http(running.url, running.token, user)
         sources[user] = application(repositories / project, server())
-        running.ok("projects", "create", project)
-        running.ok("roles", "grant", "operator", "--user", user, "--project", project)
+        running.ok("admin", "projects", "create", project)
+        running.ok("admin", "roles", "grant", "operator", "--user", user, "--project", project)
         running.ok("--token", tokens[user], "deploy", sources[user].url, "--name", f"{project}-site")
         assert httpx.get(running.address(f"{project}-site"), timeout=60, trust_env=False).status_code < 500
     ada, bob = (("--token", tokens[user]) for user in ("ada", "bob"))
@@ -31,10 +31,11 @@ def test_two_users_deploy_to_their_own_projects(running: NodeProcess, repositori
     assert [(app["name"], app["project"], app["deployment"]["actor"]) for app in apps] == [
         ("vision-site", "vision", "ada")
     ]
-    for words in (["logs", "vision-site"], ["why", "vision-site"], ["usage"], ["volumes"], ["routes"], ["providers"]):
-        assert "speech" not in running.ok(*ada, *words).out
-    for command in ("status", "logs", "stop"):
-        assert "App 'speech-site' not found" in running.cli(*ada, command, "speech-site").err
+    lists = ("apps metrics", "volumes", "domains routes", "providers")
+    for command in ("logs vision-site", "deployments why vision-site", *lists):
+        assert "speech" not in running.ok(*ada, *command.split()).out
+    for command in ("status", "logs", "apps stop"):
+        assert "App 'speech-site' not found" in running.cli(*ada, *command.split(), "speech-site").err
     assert "hello" in running.ok(*ada, "run", IMAGE, "echo", "hello").out
     assert json.loads(running.ok(*bob, "tasks", "ls", "--json").out)["tasks"] == []
     port = running.address("speech-site").rpartition(":")[2]
@@ -51,12 +52,12 @@ def test_two_users_deploy_to_their_own_projects(running: NodeProcess, repositori
     assert get_run("ada", "speech-site") == get_run("ada", "vision-site") == 404
 
     # The name passes to the other project, without its runs.
-    assert "still holds" in running.cli("projects", "rm", "speech", "--yes").err
-    running.ok(*bob, "delete", "speech-site", "--yes")
-    reuse = (*ada, "import", sources["ada"].url, "--name", "speech-site")
+    assert "still holds" in running.cli("admin", "projects", "rm", "speech", "--yes").err
+    running.ok(*bob, "apps", "rm", "speech-site", "--yes")
+    reuse = (*ada, "apps", "import", sources["ada"].url, "--name", "speech-site")
     expect_cli_error(running, *reuse, code="AlreadyExists", status=5)
-    running.ok("projects", "rm", "speech", "--yes")
+    running.ok("admin", "projects", "rm", "speech", "--yes")
     running.ok(*reuse)
     assert get_run("ada", "speech-site") == 404
-    assert "bob" not in running.ok(*ada, "events", "speech-site", "--json").out
-    running.ok(*ada, "delete", "vision-site", "--yes")
+    assert "bob" not in running.ok(*ada, "apps", "events", "speech-site", "--json").out
+    running.ok(*ada, "apps", "rm", "vision-site", "--yes")

@@ -83,8 +83,9 @@ def files(node: NodeProcess) -> dict[str, bytes]:
 def collect_output(node: NodeProcess, app: str) -> dict[str, bytes]:
     """Return all CLI and API output about the application."""
     words = [
-        ("status", app), ("apps", "ls"), ("plan", app), ("why", app, "web"), ("events", app), ("logs", app),
-        ("config",), ("secrets", "ls"), ("replay", f"change.{app}"),
+        ("status", app), ("apps", "ls"), ("plan", app), ("deployments", "why", app, "-c", "web"),
+        ("apps", "events", app), ("logs", app), ("node", "config"), ("env", "secrets", "ls"),
+        ("deployments", "replay", f"change.{app}"),
     ]  # fmt: skip
     told = {f"iarnet {' '.join(w)}": node.cli(*w) for w in (*words, *(("--json", *w) for w in words))}
     newest = node.api("GET", f"/api/v1/apps/{app}/deployments").json()["deployments"][0]["id"]
@@ -126,7 +127,7 @@ def test_no_secret_is_anywhere_but_in_its_container(
     app = f"secretive-{running.name}"
     source = create_leaky_app(repositories / "secretive")
     running.api("PUT", "/api/v1/secrets/someone/given", {"value": USER_SECRET}).raise_for_status()
-    running.ok("import", source.url, "--name", app)
+    running.ok("apps", "import", source.url, "--name", app)
     running.ok("deploy", app, "--secret", "web.env.GIVEN=someone/given")
     [container] = running.instances(app).values()
     values = [environment(engine, container)["MADE"], USER_SECRET]
@@ -169,13 +170,13 @@ async def test_no_history_holds_a_credential(tmp_path: Path, docker_url: str) ->
     with run_node(tmp_path / "node", docker_url, kind=NodeProcess, **ports) as node:
         node.api("PUT", "/api/v1/secrets/given", {"value": USER_SECRET}).raise_for_status()
         node.ok("deploy", source.url, "--secret-env-file", str(tmp_path / "secrets.env"))
-        node.ok("domains", "add", "leaky.localhost", "leaky", "web")
-        node.ok("push", "enable", "leaky")
+        node.ok("domains", "create", "-a", "leaky", "leaky.localhost", "web")
+        node.ok("deployments", "on-push", "set", "leaky")
         node.ok("resources", "create", "redis", "cache")
-        node.ok("resources", "bind", "cache", "leaky")
+        node.ok("resources", "bind", "-a", "leaky", "cache")
         secrets = await read_stored_secrets(node)
         node.ok("resources", "rotate", "cache", "--yes")
-        node.ok("backups", "targets", "add", "nas", str(tmp_path / "nas"))
+        node.ok("backups", "targets", "create", "nas", str(tmp_path / "nas"))
         backup = node.ok("--json", "backups", "create", "cache", "--target", "nas").json["id"]
         node.ok("backups", "restore", backup, "--yes")
         assert node.cli("run", "--secret", "GIVEN=given", IMAGE, "sh", "-c", "env; exit 7").code == 7
@@ -205,7 +206,7 @@ def test_restarted_node_still_redacts_secrets(
     app = f"forgetful-{running.name}"
     source = create_leaky_app(repositories / "forgetful")
     running.api("PUT", "/api/v1/secrets/someone/given", {"value": USER_SECRET}).raise_for_status()
-    running.ok("import", source.url, "--name", app)
+    running.ok("apps", "import", source.url, "--name", app)
     running.ok("deploy", app, "--secret", "web.env.GIVEN=someone/given")
     [container] = running.instances(app).values()
     values = [environment(engine, container)["MADE"], USER_SECRET]
@@ -231,7 +232,7 @@ def test_health_check_output_is_redacted(running: NodeProcess, repositories: Pat
     engine.exec_start(engine.exec_create(container, ["touch", "/tmp/sick"])["Id"])
 
     def told() -> list[Any]:
-        events = running.ok("--json", "events", app).lines
+        events = running.ok("--json", "apps", "events", app).lines
         return [e for e in events if e["kind"] == "instance.restart-failed"]
 
     assert "I know ***" in until(told, "the restart fails")[0]["message"]

@@ -21,9 +21,9 @@ def test_removal_ends_exec_and_followed_logs(running: NodeProcess, repositories:
     running.ok("deploy", source.url, "--name", APP)
     token = add_user_over_http(running.url, running.token, "leaver", "viewer", permissions=["app.exec"])
     script = "echo started | tee /proc/1/fd/1; sleep 1000"
-    commands = (("exec", APP, "idle", "--", "sh", "-c", script), ("logs", APP, "--follow"))
+    commands = (("exec", "-a", APP, "idle", "--", "sh", "-c", script), ("logs", APP, "--follow"))
     with ExitStack() as stack:
-        stack.callback(running.ok, "delete", APP, "--yes")
+        stack.callback(running.ok, "apps", "rm", APP, "--yes")
         processes = []
         for command in commands:
             process = subprocess.Popen(
@@ -38,7 +38,7 @@ def test_removal_ends_exec_and_followed_logs(running: NodeProcess, repositories:
             stack.callback(process.kill)
             assert process.stdout
             assert any("started" in line for line in process.stdout), process.communicate()
-        running.ok("users", "rm", "leaver", "--yes")
+        running.ok("admin", "users", "rm", "leaver", "--yes")
         for process in processes:
             _, error = process.communicate(timeout=120)
             assert (process.returncode, "revoked" in error) == (EXIT_REJECTED, True), error

@@ -74,7 +74,7 @@ def test_rejects_paths_outside_the_workspace(node: NodeProcess) -> None:
 
 
 def test_analyzes_imported_application(node: NodeProcess, shop: Repository, local_analysis: dict[str, Any]) -> None:
-    node.ok("import", shop.url, "--name", "said-alike")
+    node.ok("apps", "import", shop.url, "--name", "said-alike")
     assert over_grpc(node, "said-alike.git") == local_analysis
     assert node.ok("analyze", "said-alike", "--json").json == local_analysis
     documented = node.api("POST", "/application/apps/said-alike/analyze").json()

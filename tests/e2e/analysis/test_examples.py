@@ -131,19 +131,19 @@ class Driver:
 
     def create(self, source: Repository, app: str) -> None:
         if self.cli:
-            self.node.ok("import", source.url, "--name", app)
+            self.node.ok("apps", "import", source.url, "--name", app)
         else:
             self.finished("POST", "/api/v1/apps", {"name": app, "url": source.url, "ref": "main"})
 
     def change(self, app: str, verb: str) -> None:
         if self.cli:
-            self.node.ok(verb, app)
+            self.node.ok(*([] if verb == "deploy" else ["apps"]), verb, app)
         else:
             self.finished("POST", f"/api/v1/apps/{app}/{verb}", {})
 
     def delete(self, app: str) -> None:
         if self.cli:
-            self.node.ok("delete", app, "--yes", "--delete-data")
+            self.node.ok("apps", "rm", app, "--yes", "--delete-data")
         else:
             self.finished("DELETE", f"/api/v1/apps/{app}?keep_data=false", None)
 

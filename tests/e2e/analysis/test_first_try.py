@@ -39,11 +39,11 @@ def test_deploys_updates_stops_and_deletes_from_git_url(
     assert "Goodbye" in httpx.get(running.address(app)).text
     assert not set(running.instances(app).values()) & set(first.values())
 
-    running.ok("stop", app)
+    running.ok("apps", "stop", app)
     assert running.instances(app) == {}
-    running.ok("start", app)
+    running.ok("apps", "start", app)
     assert "Goodbye" in httpx.get(running.address(app)).text
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
     assert list_engine_objects(docker_url, app) == []
     assert running.cli("status", app).code == 4
 
@@ -56,7 +56,7 @@ def test_corrects_wrongly_detected_port(running: NodeProcess, repositories: Path
         f"components:\n  web:\n    kind: web\n    image: {IMAGE}\n    command: {SERVE.replace('8080', '3000')}\n"
     )
     source = repository(repositories / app, **{"iarnet.yaml": manifest})
-    running.ok("import", source.url, "--name", app)
+    running.ok("apps", "import", source.url, "--name", app)
     progress = running.wait_for_run(running.api("POST", f"/api/v1/apps/{app}/deploy"))
     assert progress["status"] == "succeeded", progress
     assert httpx.get(running.address(app)).text == "ok\n"
@@ -72,4 +72,4 @@ def test_corrects_wrongly_detected_port(running: NodeProcess, repositories: Path
     assert "--set web.port=3000" in error["hint"]
     running.ok("deploy", app, "--set", "web.port=")
     assert httpx.get(running.address(app)).text == "ok\n"
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")

@@ -37,7 +37,7 @@ def test_settings_reach_the_dockerfile(running: NodeProcess, repositories: Path,
     """Case build-settings, with a step that prints the secret."""
     app, dockerfile = f"case-{running.name}", f'{DOCKERFILE}RUN echo "printed $NPM_TOKEN"\nSTOPSIGNAL SIGKILL\n'
     store_secret(running, "case/token", TOKEN)
-    running.ok("import", repository(repositories / "case", Dockerfile=dockerfile).url, "--name", app)
+    running.ok("apps", "import", repository(repositories / "case", Dockerfile=dockerfile).url, "--name", app)
     plain = ("--set", "web.env.NEXT_PUBLIC_SITE=Shop", "--set", "web.env.APP_URL=https://shop.example.org")
     warned = running.ok("deploy", app, *plain, "--secret", "web.env.NPM_TOKEN=case/token")
     assert "--secret web.build.NPM_TOKEN=NAME" in " ".join((warned.out + warned.err).split())
@@ -73,7 +73,7 @@ def test_install_step_of_a_generated_dockerfile_gets_them(
     source = {"package.json": json.dumps({"name": "web", "scripts": scripts}), "server.js": server}
     manifest = "components: {web: {build: {args: {MIRROR: private}, secrets: [NPM_TOKEN]}}}"
     url = repository(repositories / "generated", **source, **{"iarnet.yaml": manifest}).url
-    running.ok("import", url, "--name", app)
+    running.ok("apps", "import", url, "--name", app)
     assert "web.build.NPM_TOKEN=NAME" in running.cli("deploy", app).err
     store_secret(running, "generated/npm", ROTATED)
     running.ok("deploy", app, "--secret", "web.build.NPM_TOKEN=generated/npm")

@@ -32,7 +32,7 @@ def test_the_option_in_a_deployment_note_includes_the_directory(running: NodePro
     assert found, result
 
     running.ok("deploy", "left-out", *found.groups())
-    running.ok("exec", "left-out", "admin", "node", "--version")
+    running.ok("exec", "-a", "left-out", "admin", "node", "--version")
 
 
 def test_workspace_package_reaches_its_database(running: NodeProcess, repositories: Path) -> None:

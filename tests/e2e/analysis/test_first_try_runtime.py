@@ -71,11 +71,11 @@ Server(("0.0.0.0", int(os.environ.get("PORT", 8000))), Page).serve_forever()
 def app(running: NodeProcess) -> Iterator[str]:
     name = f"start-{running.name}"
     yield name
-    running.ok("delete", name, "--yes", "--delete-data")
+    running.ok("apps", "rm", name, "--yes", "--delete-data")
 
 
 def import_files(running: NodeProcess, app: str, directory: Path, files: dict[str, str]) -> None:
-    running.ok("import", repository(directory / "source", **files).url, "--name", app)
+    running.ok("apps", "import", repository(directory / "source", **files).url, "--name", app)
 
 
 def follow_hint(running: NodeProcess, failure: dict[str, Any], containing: str, value: str = "") -> None:
@@ -92,14 +92,14 @@ def test_one_off_service_runs_once(running: NodeProcess, app: str, tmp_path: Pat
     """Case `one-off-service`, with one that ends after the deployment and a worker that exits with 0 when stopped."""
     import_files(running, app, tmp_path, {"compose.yaml": ONE_OFF, "Dockerfile": f"{PAGES}EXPOSE 8080\n"})
     running.ok("deploy", app)
-    running.ok("exec", app, "web", "touch", "/data/go")
+    running.ok("exec", "-a", app, "web", "touch", "/data/go")
     expected = {"web": "running", "seed": "completed", "late": "completed", "worker": "running"}
     until(lambda: get_states(running, app) == expected, "both have completed")
 
     with docker.APIClient(docker_url) as engine:
         [worker] = engine.containers(filters={"label": f"iarnet.name=iarnet-{app}-worker-r1-0"})
         engine.stop(worker)
-        until(lambda: "worker was restarted" in running.ok("events", app).out, "the worker is healed")
+        until(lambda: "worker was restarted" in running.ok("apps", "events", app).out, "the worker is healed")
     running.ok("deploy", app)
     assert httpx.get(f"{running.address(app)}/rows").text == "seed\nlate\n"
     assert get_states(running, app) == expected

@@ -1,4 +1,4 @@
-"""The MCP SDK's client diagnoses and repairs a deployment through an `iarnet mcp` process."""
+"""The MCP SDK's client diagnoses and repairs a deployment through an `iarnet node mcp` process."""
 
 import json
 import subprocess
@@ -22,7 +22,7 @@ BROKEN = "sh -c 'echo the ledger is missing >&2; exit 3'"
 
 
 def start_server(node: NodeProcess, *options: str) -> Client:
-    arguments = ["-m", "iarnet", "mcp", *options]
+    arguments = ["-m", "iarnet", "node", "mcp", *options]
     return Client(
         StdioServerParameters(command=sys.executable, args=arguments, env=node.environment, cwd=node.directory)
     )
@@ -102,7 +102,7 @@ async def test_diagnoses_a_failed_deployment(running: NodeProcess, repositories:
 def test_writes_only_the_protocol_to_stdout(tmp_path: Path) -> None:
     """The SDK's client skips lines that it cannot parse, so this test reads them itself. No node is running."""
     hello = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}
-    argv = [sys.executable, "-m", "iarnet", "mcp", "--data-dir", str(tmp_path)]
+    argv = [sys.executable, "-m", "iarnet", "node", "mcp", "--data-dir", str(tmp_path)]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={}) as process:
         assert process.stdin
         assert process.stdout

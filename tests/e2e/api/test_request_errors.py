@@ -148,7 +148,7 @@ def test_a_second_change_during_the_first(running: NodeProcess, repositories: Pa
     for verb in ("deploy", "stop", "retry"):
         answer = running.api("POST", f"/api/v1/apps/twice/{verb}")
         assert (answer.status_code, answer.json()["code"]) == (409, "ChangeInProgress")
-    running.ok("cancel", "twice")
+    running.ok("deployments", "cancel", "twice")
     until(lambda: running.api("GET", first["follow"]).json()["status"] == "cancelled", "it is rolled back")
     assert running.api("GET", "/api/v1/apps/twice").json()["status"] == "stopped"
     assert find_leaks(running, "twice") == []
@@ -161,12 +161,12 @@ def test_no_provider_at_all(tmp_path: Path, repositories: Path, docker_url: str)
     with run_node(tmp_path / "node", docker_url, IARNET_DOCKER__HOST="none") as bare:
         error = expect_cli_error(bare, "deploy", source.url, "--name", "bare", code="InsufficientCapacity", status=1)
         assert error["message"] == "No provider is available for one."
-        assert "iarnet providers add" in error["hint"]
+        assert "iarnet providers create" in error["hint"]
         assert expect_deploy_failure(bare, "bare")["code"] == "InsufficientCapacity"
         assert find_leaks(bare, "bare") == []
         assert bare.down() == 0
         shutil.rmtree(bare.data / "temporal")  # its database may be lost while no change runs
-        bare.ok("temporal", "rebuild")
+        bare.ok("node", "temporal", "rebuild")
         bare.extra["IARNET_DOCKER__HOST"] = docker_url
         bare.up()
         bare.ok("deploy", "bare")

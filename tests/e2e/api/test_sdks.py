@@ -103,7 +103,7 @@ def test_idempotency_key_repeats_the_response(sdk: Sdk, running: NodeProcess, re
     url = application(repositories / f"sdk-key-{sdk.name}", worker("main")).url
     [first] = sdk.call(running.url, running.token, "create-app", url, sdk.name)
     # Wait for the import, which a request would join whatever its key.
-    running.ok("import", url)
+    running.ok("apps", "import", url)
     assert sdk.call(running.url, running.token, "create-app", url, sdk.name) == [first]
     [other] = sdk.call(running.url, running.token, "create-app", url, f"{sdk.name}-other")
     assert isinstance(other, str)

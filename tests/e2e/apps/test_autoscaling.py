@@ -45,7 +45,7 @@ def test_a_load_ramp_scales_up_and_down_without_flapping(running: NodeProcess, r
     node = running
     node.ok("deploy", application(repositories / "ramp", server(command=SERVE_HOST_NAME)).url, "--name", "ramp")
     first, port = node.instances("ramp"), httpx.URL(node.address("ramp")).port or 0
-    node.ok("autoscale", "set", "ramp", "web", "--max", "3", "--requests", "8", "--down-window", "20s")
+    node.ok("apps", "autoscale", "set", "-a", "ramp", "web", "--max", "3", "--requests", "8", "--down-window", "20s")
     with generate_load(port, per_s=2) as steady:
         with ExitStack() as ramp:
             lower = ramp.enter_context(generate_load(port, per_s=12))
@@ -66,15 +66,15 @@ def test_scaling_leaves_the_commit_and_the_rollback_target_alone(running: NodePr
     deployed = source.write("note", "two").commit()
     node.ok("deploy", "seasons")
     source.write("note", "three").commit()
-    node.ok("import", source.url, "--name", "seasons")
+    node.ok("apps", "import", source.url, "--name", "seasons")
 
-    node.ok("autoscale", "set", "seasons", "web", "--max", "3", "--schedule", f"{ALWAYS};2")
+    node.ok("apps", "autoscale", "set", "-a", "seasons", "web", "--max", "3", "--schedule", f"{ALWAYS};2")
     node.kill()
     node.up()
     wait_for_replicas(node, "seasons", 2)
     assert get_app(node, "seasons")["commit"] == deployed
-    assert "iarnet autoscale rm seasons web" in node.cli("scale", "seasons", "web=1").err
-    assert "At least 2 replicas" in node.ok("autoscale", "ls", "seasons").out
+    assert "iarnet apps autoscale rm -a seasons web" in node.cli("scale", "-a", "seasons", "web=1").err
+    assert "At least 2 replicas" in node.ok("apps", "autoscale", "ls", "seasons").out
 
     node.ok("rollback", "seasons")
     assert (get_app(node, "seasons")["commit"], len(node.instances("seasons"))) == (oldest, 2)
@@ -82,8 +82,8 @@ def test_scaling_leaves_the_commit_and_the_rollback_target_alone(running: NodePr
     assert len(node.instances("seasons")) == 2
     assert list_scalings(node, "seasons") == [(1, 2)]
 
-    node.ok("autoscale", "rm", "seasons", "web")
-    node.ok("scale", "seasons", "web=1")
+    node.ok("apps", "autoscale", "rm", "-a", "seasons", "web")
+    node.ok("scale", "-a", "seasons", "web=1")
     assert len(node.instances("seasons")) == 1
 
 

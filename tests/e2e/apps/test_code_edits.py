@@ -21,7 +21,17 @@ def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
 
         def save(path: str, text: str) -> str:
             (tmp_path / "text").write_text(text)
-            saved = node.ok("code", "save", "edited", f"{path}={tmp_path / 'text'}", "-m", f"Edit {path}", "--json")
+            saved = node.ok(
+                "apps",
+                "code",
+                "save",
+                "-a",
+                "edited",
+                f"{path}={tmp_path / 'text'}",
+                "--message",
+                f"Edit {path}",
+                "--json",
+            )
             return str(saved.json["commit"])
 
         def read_page() -> str:
@@ -30,7 +40,7 @@ def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
         node.ok("deploy", upstream.url)
         save("index.html", "edit")
         save("Dockerfile", f"{DOCKERFILE}RUN false\n")
-        assert "BuildFailed" in node.cli("code", "deploy", "edited").err
+        assert "BuildFailed" in node.cli("apps", "code", "deploy", "edited").err
         assert "BuildFailed" in node.cli("retry", "edited").err
         assert read_page() == "upstream"
 
@@ -39,10 +49,10 @@ def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
         shutil.rmtree(node.data / "workspaces")
         node.up()
         assert "RefNotFound" in node.cli("deploy", "edited", "--ref", head).err
-        assert "-upstream\n" in node.ok("code", "diff", "edited").out
-        node.ok("code", "deploy", "edited")
+        assert "-upstream\n" in node.ok("apps", "code", "diff", "-a", "edited").out
+        node.ok("apps", "code", "deploy", "edited")
         assert read_page() == "edit"
-        node.ok("env", "set", "edited", "A=1")
+        node.ok("env", "set", "-a", "edited", "A=1")
         assert read_page() == "edit"
 
         (container,) = node.instances("edited").values()
@@ -55,13 +65,13 @@ def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
         upstream.write("index.html", "newer").commit()
         assert "replaces the edits" in node.ok("deploy", "edited").out
         assert read_page() == "newer"
-        log = node.ok("code", "log", "edited")
+        log = node.ok("apps", "code", "log", "edited")
         assert head in log.out
         assert "not on the latest import" in log.err
-        assert "Subject: [PATCH] Edit index.html" in node.ok("code", "patch", "edited").out
-        node.ok("code", "discard", "edited", "--yes")
-        assert node.ok("code", "log", "edited").out == "No edits.\n"
+        assert "Subject: [PATCH] Edit index.html" in node.ok("apps", "code", "patch", "edited").out
+        node.ok("apps", "code", "reset", "edited", "--yes")
+        assert node.ok("apps", "code", "log", "edited").out == "No edits.\n"
         node.ok("rollback", "edited")
         assert read_page() == "edit"
-        assert node.ok("code", "ls", "edited").out == "Dockerfile\nindex.html\n"
-        assert node.ok("code", "cat", "edited", "index.html").out == "edit"
+        assert node.ok("apps", "code", "ls", "edited").out == "Dockerfile\nindex.html\n"
+        assert node.ok("apps", "code", "show", "-a", "edited", "index.html").out == "edit"

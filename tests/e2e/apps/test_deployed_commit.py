@@ -18,7 +18,7 @@ def test_deployments_print_their_commit(running: NodeProcess, repositories: Path
 
     second = source.write("iarnet.yaml", render_manifest(worker("one", resources="{memory: 900Gi}"))).commit()[:12]
     assert f"deployment of commit {second}: failed" in running.cli("deploy", "pinned-commit").err
-    assert f"(commit {first})" in running.ok("scale", "pinned-commit", "one=2").out
-    history = running.ok("status", "pinned-commit", "--deployments").out
+    assert f"(commit {first})" in running.ok("scale", "-a", "pinned-commit", "one=2").out
+    history = running.ok("deployments", "ls", "pinned-commit").out
     assert (history.count(first), history.count(second)) == (2, 1)
-    running.ok("delete", "pinned-commit", "--yes")
+    running.ok("apps", "rm", "pinned-commit", "--yes")

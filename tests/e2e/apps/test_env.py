@@ -40,11 +40,11 @@ DOCKERFILE = f'FROM {IMAGE}\nARG TITLE\nARG TOKEN\nRUN echo "$TITLE $TOKEN" | te
 
 
 def run_shell(node: NodeProcess, app: str, script: str, component: str = "web") -> list[str]:
-    return node.ok("exec", app, component, "sh", "-c", script).out.splitlines()
+    return node.ok("exec", "-a", app, component, "sh", "-c", script).out.splitlines()
 
 
 def list_variables(node: NodeProcess, app: str) -> dict[str, tuple[str | None, str]]:
-    return {v["name"]: (v["value"], v["state"]) for v in node.ok("--json", "env", app).json["variables"]}
+    return {v["name"]: (v["value"], v["state"]) for v in node.ok("--json", "env", "ls", app).json["variables"]}
 
 
 def test_variables_apply_to_the_running_commit(running: NodeProcess, repositories: Path) -> None:
@@ -56,46 +56,46 @@ def test_variables_apply_to_the_running_commit(running: NodeProcess, repositorie
 
     app = "configured"
     source = application(repositories / app, web("good"))
-    running.ok("import", source.url, "--name", app)
-    assert f"iarnet deploy {app}" in running.ok("env", "set", app, "A=early").out
+    running.ok("apps", "import", source.url, "--name", app)
+    assert f"iarnet deploy {app}" in running.ok("env", "set", "-a", app, "A=early").out
     running.ok("deploy", app)
     source.write("iarnet.yaml", render_manifest(web("bad"))).commit()
     running.ok("deploy", app)
     running.ok("rollback", app)
 
-    running.ok("env", "set", app, "A=1", "B=")
+    running.ok("env", "set", "-a", app, "A=1", "B=")
     assert show() == "good 1 "
     running.ok("deploy", app, "--no-fetch", "--set", "web.env.B=2")
     assert show() == "good 1 2"
 
-    before = running.api("GET", f"/api/v1/apps/{app}/settings").json(), running.ok("status", app, "--deployments").out
-    assert "'wbe' does not exist" in running.cli("env", "set", app, "--secret", "A=refused", "-c", "wbe").err
-    assert "C is not set" in running.cli("env", "unset", app, "A", "C").err
+    before = running.api("GET", f"/api/v1/apps/{app}/settings").json(), running.ok("deployments", "ls", app).out
+    assert "'wbe' does not exist" in running.cli("env", "set", "-a", app, "--sensitive", "A=refused", "-c", "wbe").err
+    assert "C is not set" in running.cli("env", "rm", "-a", app, "A", "C").err
     assert before[0] == running.api("GET", f"/api/v1/apps/{app}/settings").json()
-    assert before[1].count("\n") == running.ok("status", app, "--deployments").out.count("\n")
+    assert before[1].count("\n") == running.ok("deployments", "ls", app).out.count("\n")
 
-    running.ok("stop", app)
+    running.ok("apps", "stop", app)
     (repositories / "more.env").write_text("B='while stopped'\n")
-    running.ok("env", "import", app, str(repositories / "more.env"), "--secret", "-c", "web")
-    assert f"iarnet start {app}" in running.ok("env", "unset", app, "A").out
+    running.ok("env", "import", "-a", app, str(repositories / "more.env"), "--sensitive", "-c", "web")
+    assert f"iarnet apps start {app}" in running.ok("env", "rm", "-a", app, "A").out
     assert list_variables(running, app) == {"A": ("1", "removing"), "B": (None, "pending")}
     assert running.instances(app) == {}
-    running.ok("start", app)
+    running.ok("apps", "start", app)
     assert show() == "good unset while stopped"
     assert list_variables(running, app) == {"B": (None, "applied")}
 
     running.ok("deploy", source.url, "--name", app)
     assert show() == "bad unset while stopped", "a repository URL deploys the commit that it imports"
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
 
 
 def test_variables_of_a_rolled_back_change_are_not_kept(running: NodeProcess, repositories: Path) -> None:
     app = "reverted"
     web = server(command="sh -c 'test $MODE = good && exec httpd -f -p 8080'", stop_grace_period="1s")
     running.ok("deploy", application(repositories / app, web).url, "--name", app, "--env", "MODE=good")
-    assert "rolled-back" in running.cli("env", "set", app, "MODE=bad", "OTHER=1").err
+    assert "rolled-back" in running.cli("env", "set", "-a", app, "MODE=bad", "OTHER=1").err
     assert list_variables(running, app) == {"MODE": ("good", "applied")}
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
 
 
 def test_variables_are_interpolated_and_secrets_stay_secret(running: NodeProcess, repositories: Path) -> None:
@@ -107,7 +107,7 @@ def test_variables_are_interpolated_and_secrets_stay_secret(running: NodeProcess
     refused = running.cli("deploy", source.url, "--name", app)
     message = " ".join(refused.err.split())
     assert "TITLE (compose.yaml:5): name the site; PASSWORD (compose.yaml:10): ask the team" in message
-    assert f"iarnet env set {app} TITLE=VALUE PASSWORD=VALUE" in message
+    assert f"iarnet env set -a {app} TITLE=VALUE PASSWORD=VALUE" in message
 
     (secret_file := repositories / "secret.env").write_text(f"PASSWORD='{PASSWORD}'\nTOKEN={TOKEN}\n")
     options = ("--env", "TITLE=Shop", "--env", tag, "--secret-env-file", str(secret_file))
@@ -120,19 +120,19 @@ def test_variables_are_interpolated_and_secrets_stay_secret(running: NodeProcess
     assert running.ok("--json", "plan", app, *options).json["operations"] == []
 
     variables, idle = list_variables(running, app), running.containers(app)["idle"]
-    assert "compose.yaml:16" in running.cli("env", "set", app, "--secret", tag).err
-    assert "ask the team" in " ".join(running.cli("env", "unset", app, "PASSWORD").err.split())
+    assert "compose.yaml:16" in running.cli("env", "set", "-a", app, "--sensitive", tag).err
+    assert "ask the team" in " ".join(running.cli("env", "rm", "-a", app, "PASSWORD").err.split())
     assert list_variables(running, app) == variables
     (value_file := repositories / "password").write_text(f"{ROTATED}\n")
-    running.ok("env", "set", app, "--secret", "PASSWORD", "--from-file", str(value_file))
+    running.ok("env", "set", "-a", app, "--sensitive", "PASSWORD", "--from-file", str(value_file))
     assert show()[1] == f"--password={ROTATED}"
     assert running.containers(app)["idle"] == idle
     running.ok("rollback", app)
     assert show()[1] == f"--password={PASSWORD}"
 
-    visible = collect_output(running, app) | {"env": running.ok("env", app).out.encode()}
+    visible = collect_output(running, app) | {"env": running.ok("env", "ls", app).out.encode()}
     assert find_secrets(visible | collect_histories(running, app) | files(running), [PASSWORD, ROTATED, TOKEN]) == []
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
 
 
 def test_selected_compose_files_are_remembered(running: NodeProcess, repositories: Path) -> None:
@@ -151,4 +151,4 @@ def test_selected_compose_files_are_remembered(running: NodeProcess, repositorie
     assert "is merged" not in running.ok("deploy", app).out
     assert list(running.containers(app)) == ["web"]
     assert run_shell(running, app, "echo $MODE ${COMPOSE_FILE-unset}") == ["live unset"]
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")

@@ -69,7 +69,7 @@ def commit_page(source: Repository, branch: str, text: str) -> str:
 
 
 def run_shell(node: NodeProcess, app: str, script: str, component: str = "web") -> str:
-    return node.ok("exec", app, component, "sh", "-c", script).out.strip()
+    return node.ok("exec", "-a", app, component, "sh", "-c", script).out.strip()
 
 
 def get_image_ids(node: NodeProcess, app: str) -> set[str]:
@@ -123,8 +123,8 @@ def test_a_promotion_releases_the_same_image_with_the_targets_settings(
     commit_page(source, "develop", "two")
 
     inherited = ("--inherit-variable", "*", "--inherit-secret", "DSN")
-    running.ok("environments", "create", app, "staging", "--ref", "develop", *inherited)
-    assert "never been deployed" in running.cli("promote", staging).err
+    running.ok("environments", "create", "-a", app, "staging", "--ref", "develop", *inherited)
+    assert "never been deployed" in running.cli("environments", "promote", staging).err
     running.ok("deploy", staging, "--env", "STAGE=staging")
     show = 'echo "$(cat /pages/index.html) $TITLE $STAGE $DSN ${PAYMENT_KEY-unset}"'
     assert run_shell(running, staging, show) == "two Shop staging shared unset"
@@ -134,7 +134,7 @@ def test_a_promotion_releases_the_same_image_with_the_targets_settings(
     assert image != get_image_ids(running, app)
 
     commit_page(source, "develop", "untested")
-    result = running.ok("--json", "promote", staging).json
+    result = running.ok("--json", "environments", "promote", staging).json
     assert get_image_ids(running, app) == image
     assert "build" not in {operation["kind"] for operation in result["progress"]["timeline"]["operations"]}
     assert run_shell(running, app, show) == "two Shop production shared live"
@@ -142,19 +142,19 @@ def test_a_promotion_releases_the_same_image_with_the_targets_settings(
     assert HTTP.get(f"http://127.0.0.1:{port}").text == "two"
     assert f"from {staging} r1" in running.ok("environments", "ls", staging).out
 
-    running.ok("env", "set", app, "TITLE=Store")
+    running.ok("env", "set", "-a", app, "TITLE=Store")
     assert get_image_ids(running, app) == image, "a change of variables builds nothing"
-    assert "is inherited" in running.cli("env", "unset", staging, "TITLE").err
-    running.ok("env", "unset", staging, "STAGE")
+    assert "is inherited" in running.cli("env", "rm", "-a", staging, "TITLE").err
+    running.ok("env", "rm", "-a", staging, "STAGE")
     assert run_shell(running, staging, show) == "two Shop production shared unset"
-    variables = {each["name"]: each for each in running.ok("--json", "env", staging).json["variables"]}
+    variables = {each["name"]: each for each in running.ok("--json", "env", "ls", staging).json["variables"]}
     assert [variables["TITLE"][key] for key in ("value", "state", "inherited")] == ["Store", "pending", True]
 
-    running.ok("stop", app)
-    running.ok("delete", staging, "--yes", "--delete-data")
-    running.ok("start", app)
+    running.ok("apps", "stop", app)
+    running.ok("apps", "rm", staging, "--yes", "--delete-data")
+    running.ok("apps", "start", app)
     assert get_image_ids(running, app) == image, "the image outlives the environment that built it"
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
     with closing(docker.APIClient(running.docker_url, version="auto")) as engine:
         assert engine.images(filters={"label": f"iarnet.app={staging}"}) == []
 
@@ -168,18 +168,18 @@ def test_a_preview_that_expires_while_the_node_is_down_is_deleted_with_its_data(
     run_shell(running, app, "echo order > /data/orders", "db")
     commit_page(source, "other", "other")
     commit_page(source, "search", "search")
-    running.ok("previews", "configure", app, "--limit", "1", "--domain", "preview.localhost")
+    running.ok("environments", "preview-policy", "set", app, "--limit", "1", "--domain", "preview.localhost")
 
-    assert "has no branch" in running.cli("previews", "create", app, "refs/pull/1/head").err
+    assert "has no branch" in running.cli("environments", "previews", "create", "-a", app, "refs/pull/1/head").err
     url = f"https://{preview}.preview.localhost:{HTTPS_PORT}"
-    assert url in running.ok("previews", "create", app, "search").out
+    assert url in running.ok("environments", "previews", "create", "-a", app, "search").out
     until(lambda: f"{url} -> web  ready" in running.ok("status", preview).out, "the certificate is issued")
     host = f"{preview}.preview.localhost"
     page = HTTP.get(f"https://127.0.0.1:{HTTPS_PORT}", headers={"host": host}, extensions={"sni_hostname": host})
     assert page.text == "search"
     assert run_shell(running, preview, "echo $APP_URL") == url
     assert run_shell(running, preview, "ls /data; echo test > /data/orders", "db") == ""
-    assert "limit of previews (1)" in running.cli("previews", "create", app, "other").err
+    assert "limit of previews (1)" in running.cli("environments", "previews", "create", "-a", app, "other").err
     production = list_engine_objects(running.docker_url, app)
     assert any("data" in name for name in list_engine_objects(running.docker_url, preview))
 
@@ -203,15 +203,15 @@ def test_a_preview_that_expires_while_the_node_is_down_is_deleted_with_its_data(
     assert list_engine_objects(running.docker_url, app) == production
     assert run_shell(running, app, "cat /data/orders", "db") == "order"
     assert list_event_kinds(running, app) == ["preview.created", "preview.expired"]
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
 
 
 def test_a_pull_request_has_a_preview_until_it_is_closed(running: NodeProcess, repositories: Path) -> None:
     app, preview = "prshop", "prshop-pr-12"
     source = create_shop(repositories / app)
-    running.ok("import", source.url, "--name", app, "--ref", "main")
+    running.ok("apps", "import", source.url, "--name", app, "--ref", "main")
     secret = running.api("PUT", f"/api/v1/apps/{app}/push", {}).json()["secret"]
-    running.ok("previews", "configure", app, "--pull-requests", "--certificate", "none")
+    running.ok("environments", "preview-policy", "set", app, "--pull-requests", "--certificate", "none")
     commit_page(source, "feature", "first")
 
     def send(action: str, minute: int, *, is_fork: bool = False) -> str:
@@ -242,7 +242,7 @@ def test_a_pull_request_has_a_preview_until_it_is_closed(running: NodeProcess, r
     assert list_engine_objects(running.docker_url, preview) == []
     assert list_event_kinds(running, app) == ["preview.created", "preview.closed"]
     assert running.instances(app) == {}, "nothing was deployed to the base application"
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
 
 
 def test_polling_previews_new_branches_until_they_are_deleted(running: NodeProcess, repositories: Path) -> None:
@@ -250,7 +250,7 @@ def test_polling_previews_new_branches_until_they_are_deleted(running: NodeProce
     source = create_shop(repositories / app)
     running.ok("deploy", source.url, "--name", app, "--ref", "main")
     commit_page(source, "try-old", "old")
-    running.ok("previews", "configure", app, "--branch", "try-*", "--certificate", "none")
+    running.ok("environments", "preview-policy", "set", app, "--branch", "try-*", "--certificate", "none")
     assert running.api("PUT", f"/api/v1/apps/{app}/push", {"webhook": False, "poll_interval_s": 5}).is_success
     until(lambda: any(read_column(running, "preview_policies", "polled_heads", app)), "the first poll")
 
@@ -263,4 +263,4 @@ def test_polling_previews_new_branches_until_they_are_deleted(running: NodeProce
     subprocess.run(["git", "branch", "-q", "-D", "try-new"], cwd=source.path, check=True)
     until(lambda: not list_previews(running, app), "the preview is gone", within_s=120)
     assert list_engine_objects(running.docker_url, preview) == []
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")

@@ -52,7 +52,7 @@ def test_build_failure(running: NodeProcess, repositories: Path) -> None:
     assert error["where"] == "Dockerfile"
     assert "exit 7" in error["message"]
     assert "the reason is here" in "\n".join(error["log"])
-    assert "the reason is here" in running.ok("logs", "build", "web", "--build").out
+    assert "the reason is here" in running.ok("logs", "build", "-c", "web", "--build").out
     assert find_leaks(running, "build") == []
     assert expect_deploy_failure(running, "build")["code"] == "BuildFailed"
 
@@ -223,7 +223,7 @@ def test_failed_replica_leaves_the_other_reachable(
 
     serves = "sh -c 'until cd /tmp/go; do test -e /tmp/no && exit 3; sleep 0.1; done; exec httpd -f -p 8080 -h /etc'"
     source = application(repositories / "uneven", server(command=serves, replicas="2"))
-    running.ok("import", source.url, "--name", "uneven")
+    running.ok("apps", "import", source.url, "--name", "uneven")
     accepted = running.api("POST", "/api/v1/apps/uneven/deploy", {})
     do(0, "mkdir", "/tmp/go")
     until(lambda: row() == ("starting", "new, 1 of 2 done"), "one of them is healthy")

@@ -96,7 +96,7 @@ def test_healing_does_not_deploy_newer_commit(
     source = application(repositories / "older", server())
     running.ok("deploy", source.url, "--name", "older")
     source.replace("iarnet.yaml", "echo ok", "echo newer").commit()
-    running.ok("import", source.url, "--name", "older")
+    running.ok("apps", "import", source.url, "--name", "older")
     engine.remove_container(find_container(engine, "iarnet-older-web-r1-0"), force=True)
     until(lambda: started_at(engine, "iarnet-older-web-r1-0"), "revision 1 is there again")
     until(lambda: running.api("GET", "/api/v1/apps/older").json()["status"] == "running", "the change has ended")
@@ -152,8 +152,8 @@ def test_crash_loop_degrades_application_and_recovers(
     engine.put_archive(find_container(engine, "iarnet-loop-poor-r1-0"), "/tmp", directory_archive("cured"))
     until(lambda: started_at(engine, "iarnet-loop-poor-r1-0"), "it comes back by itself")
 
-    running.ok("stop", "loop")
-    running.ok("start", "loop")
+    running.ok("apps", "stop", "loop")
+    running.ok("apps", "start", "loop")
     assert started_at(engine, "iarnet-loop-poor-r1-0"), "a change is another chance, here with a new container"
     assert running.api("GET", "/api/v1/apps/loop").json()["status"] == "running"
 
@@ -174,7 +174,7 @@ def test_pending_change_does_not_block_healing(
     wait_for_restart(engine, "iarnet-waits-other-r1-0", first)
     change = running.api("GET", "/api/v1/apps/waits").json()["deployment"]
     assert change["status"] == "running", "the change still waits"
-    running.ok("cancel", "waits")
+    running.ok("deployments", "cancel", "waits")
     until(lambda: running.api("GET", "/api/v1/apps/waits").json()["status"] == "running", "it is rolled back")
     assert sorted(running.instances("waits")) == ["iarnet-waits-other-r1-0", "iarnet-waits-web-r1-0"]
 
@@ -217,7 +217,7 @@ def test_pruned_job_is_not_rerun(running: NodeProcess, repositories: Path, engin
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
     before = deploy(running, repositories, "pruned", job, worker("after", needs="[seed]"))
     engine.remove_container(find_container(engine, "iarnet-pruned-seed-r1-0"))
-    assert running.cli("--json", "reconcile").json["providers"][0]["findings"] == []
+    assert running.cli("--json", "node", "reconcile").json["providers"][0]["findings"] == []
     running.ok("deploy", "pruned")
     assert find_container(engine, "iarnet-pruned-seed-r1-0") == ""
     assert running.instances("pruned") == before

@@ -99,7 +99,7 @@ def test_heals_crashed_and_removed_instances_during_a_build(
 
     assert (blocked.finish(), blocked.get_page()) == ("succeeded", "new")
     assert list_containers(engine, blocked.app) == {"web-r2-0": "running", "cache-r1-0": "running"}
-    running.ok("delete", blocked.app, "--yes", "--delete-data")
+    running.ok("apps", "rm", blocked.app, "--yes", "--delete-data")
 
 
 @pytest.mark.slow
@@ -117,4 +117,4 @@ def test_heals_what_failed_while_the_node_was_down_during_a_build(
 
     assert (blocked.finish(), blocked.get_page()) == ("succeeded", "new")
     assert list_containers(engine, blocked.app) == {"web-r2-0": "running", "cache-r1-0": "running"}
-    running.ok("delete", blocked.app, "--yes", "--delete-data")
+    running.ok("apps", "rm", blocked.app, "--yes", "--delete-data")

@@ -75,7 +75,7 @@ def node(
         "IARNET_GATEWAY__ENABLED": "false",
     }
     with run_node(tmp_path_factory.mktemp("node"), docker_url, **settings) as made:
-        made.ok("providers", "add", "rack", rack_url)
+        made.ok("providers", "create", "rack", rack_url)
         made.api(
             "PUT", f"/api/v1/registries/{registry.address}", {"username": USERNAME, "password": PASSWORD}
         ).raise_for_status()
@@ -103,7 +103,7 @@ def create_source(directory: Path, origin: str, provider: str = "local-docker", 
 
 
 def read_file(node: NodeProcess, app: str, name: str = "version") -> str:
-    return node.ok("exec", app, "web", "--", "sh", "-c", 'cat "$0"; sleep 0.1', f"/www/{name}").out.strip()
+    return node.ok("exec", "-a", app, "web", "--", "sh", "-c", 'cat "$0"; sleep 0.1', f"/www/{name}").out.strip()
 
 
 def list_tags(engine: docker.DockerClient, app: str) -> set[str]:
@@ -111,7 +111,7 @@ def list_tags(engine: docker.DockerClient, app: str) -> set[str]:
 
 
 def prune(node: NodeProcess, *options: str) -> list[dict[str, Any]]:
-    (report,) = json.loads(node.ok("prune", *options, "--json").out)["nodes"]
+    (report,) = json.loads(node.ok("node", "prune", *options, "--json").out)["nodes"]
     return list(report["items"])
 
 
@@ -148,7 +148,7 @@ def test_disk_use_is_bounded_after_30_deployments(
     assert (HTTP.get(f"{node.address(app)}/version").text, list_tags(local, app)) == (f"{app} 29", kept)
     node.ok("rollback", app, "--revision", "2")
     assert HTTP.get(f"{node.address(app)}/version").text == f"{app} 2", "it is fetched and built again"
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
 
 
 def test_prunes_other_engines_and_spares_other_users(
@@ -168,7 +168,7 @@ def test_prunes_other_engines_and_spares_other_users(
     assert len(list_tags(local, app)) == KEPT_IMAGES
     assert list_tags(rack, app) == list_tags(local, app) | {used, foreign}
 
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
     container.remove()
     before = list_tags(rack, app)
     planned = {item["name"] for item in prune(node, "--dry-run") if item["provider_id"] == "rack"}
@@ -216,7 +216,7 @@ def test_moved_tag_is_taken_only_by_a_pull(
     assert read_file(node, app) == "2"
     node.ok("rollback", app)
     assert read_file(node, app) == "1"
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
 
 
 def test_pull_policy_follows_the_registry(
@@ -245,7 +245,7 @@ def test_pull_policy_follows_the_registry(
     node.ok("deploy", app)
     assert node.instances(app) == instances
     publish(2)
-    node.ok("scale", app, "web=1")
+    node.ok("scale", "-a", app, "web=1")
     assert read_file(node, app) == "1"
     node.ok("deploy", app)
     assert read_file(node, app) == "2"
@@ -256,7 +256,7 @@ def test_pull_policy_follows_the_registry(
     assert "pull_policy=missing" in refused.err
     node.ok("rollback", app)
     assert read_file(node, app) == "1"
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
 
 
 def test_no_cache_rebuilds_and_force_recreate_replaces(node: NodeProcess, repositories: Path) -> None:
@@ -279,4 +279,4 @@ def test_no_cache_rebuilds_and_force_recreate_replaces(node: NodeProcess, reposi
     assert read_file(node, app) == second
     node.ok("rollback", app, "--revision", "1")
     assert read_file(node, app) == first
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")

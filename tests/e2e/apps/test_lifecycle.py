@@ -110,14 +110,14 @@ def test_deployment_applies_a_rotated_secret(running: NodeProcess, repositories:
     source = application(repositories / "rotate", worker("mailer"))
     assert set_secret("first-value") == []
     running.ok("deploy", source.url, "--name", app, "--secret", f"mailer.env.KEY={app}")
-    command = [str(PROGRAMS / "iarnet"), "secrets", "set", app]
+    command = [str(PROGRAMS / "iarnet"), "env", "secrets", "set", app]
     stored = subprocess.run(
         command, input="second-value", env=running.environment, capture_output=True, text=True, check=True
     )
     assert f"{app} still uses the old value" in stored.stdout
     assert "mailer gets the new value" in running.ok("plan", app).out
     running.ok("deploy", app, "--no-fetch")
-    assert "KEY=second-value" in running.ok("exec", app, "mailer", "env").out
+    assert "KEY=second-value" in running.ok("exec", "-a", app, "mailer", "env").out
     assert set_secret("second-value") == []
 
 
@@ -137,11 +137,11 @@ def test_forced_kill_is_an_event_and_a_note(running: NodeProcess, repositories: 
     running.ok("deploy", application(repositories / "kill", stubborn, polite).url, "--name", app)
 
     def count_kills() -> int:
-        return running.ok("events", app).out.count("was killed because it did not exit within 1 s")
+        return running.ok("apps", "events", app).out.count("was killed because it did not exit within 1 s")
 
-    assert running.ok("restart", app, "stubborn").out.count("was killed") == 1
+    assert running.ok("apps", "restart", app, "-c", "stubborn").out.count("was killed") == 1
     assert count_kills() == 1
-    output = running.ok("stop", app).out
+    output = running.ok("apps", "stop", app).out
     assert output.count("was killed") == 1
     assert "stubborn.stop_grace_period" in output
     assert count_kills() == 2
@@ -157,6 +157,6 @@ def test_drain_timeout_lets_a_long_request_finish(running: NodeProcess, reposito
     running.ok("deploy", source.url, "--name", app)
     with ThreadPoolExecutor(1) as pool:
         response = pool.submit(httpx.get, f"{running.address(app)}/cgi-bin/slow", timeout=120, trust_env=False)
-        until(lambda: running.cli("exec", app, "web", "ls", "/tmp/busy").code == 0, "the request is in flight")
-        running.ok("stop", app)
+        until(lambda: running.cli("exec", "-a", app, "web", "ls", "/tmp/busy").code == 0, "the request is in flight")
+        running.ok("apps", "stop", app)
         assert response.result().text.strip() == "finished"

@@ -36,10 +36,10 @@ def deploy_cashbox(node: NodeProcess, repositories: Path) -> Repository:
     source = application(repositories / "cashbox", client)
     node.ok("resources", "create", "postgres", "sales")
     node.ok("deploy", source.url, "--name", "cashbox")
-    node.ok("resources", "bind", "sales", "cashbox", "--prefix", "SHOP_")
+    node.ok("resources", "bind", "-a", "cashbox", "sales", "--prefix", "SHOP_")
     query(node, "cashbox", "CREATE TABLE orders AS SELECT 1 AS id")
     commit_page(source, "next", "one")
-    node.ok("previews", "configure", "cashbox", "--databases", "backup")
+    node.ok("environments", "preview-policy", "set", "cashbox", "--databases", "backup")
     return source
 
 
@@ -56,7 +56,7 @@ def wait_until_deleted(node: NodeProcess, database: str) -> None:
 
 def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess, repositories: Path) -> None:
     source, preview = deploy_cashbox(node, repositories), "cashbox-br-next"
-    assert "sales has no backup" in node.cli("previews", "create", "cashbox", "next").err
+    assert "sales has no backup" in node.cli("environments", "previews", "create", "-a", "cashbox", "next").err
     node.ok("backups", "create", "sales")
 
     (node.directory / "preview.databases_created").touch()
@@ -66,14 +66,14 @@ def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess,
     until(lambda: node.api("GET", f"/api/v1/apps/{preview}").json()["status"] != "deploying", "it runs", WITHIN_S)
     query(node, preview, "INSERT INTO orders VALUES (2)")
     source.write("index.html", "two").commit()
-    node.ok("previews", "create", "cashbox", "next")
+    node.ok("environments", "previews", "create", "-a", "cashbox", "next")
     assert [query(node, app, "SELECT sum(id) FROM orders") for app in ("cashbox", preview)] == ["1", "3"]
     assert len({run_shell(node, app, "printenv SHOP_PGPASSWORD") for app in ("cashbox", preview)}) == 2
     (database,) = list_databases(node, preview)
-    scheduled = {each["app"] for each in node.ok("backups", "schedules", "--json").json["schedules"]}
+    scheduled = {each["app"] for each in node.ok("backups", "schedules", "ls", "--json").json["schedules"]}
     assert scheduled & {"sales", database} == {"sales"}
 
-    node.ok("previews", "extend", preview, "1s")
+    node.ok("environments", "previews", "renew", preview, "--ttl", "1s")
     wait_until_deleted(node, database)
     assert query(node, "cashbox", "SELECT sum(id) FROM orders") == "1"
 
@@ -84,24 +84,24 @@ def test_an_empty_resource_counts_toward_the_quota_and_ends_with_its_preview(
     source, preview = application(repositories / "album", worker("web", stop_grace_period="0s")), "album-br-next"
     node.ok("resources", "create", "files", "photos")
     node.ok("deploy", source.url, "--name", "album")
-    node.ok("resources", "bind", "photos", "album")
+    node.ok("resources", "bind", "-a", "album", "photos")
     run_shell(node, "album", "touch /mnt/photos/private")
     commit_page(source, "next", "one")
-    node.ok("previews", "configure", "album", "--databases", "empty")
+    node.ok("environments", "preview-policy", "set", "album", "--databases", "empty")
 
-    node.ok("quotas", "set", "default", "--memory", "1Mi")
-    refused = node.cli("previews", "create", "album", "next").err
+    node.ok("admin", "quotas", "set", "default", "--memory", "1Mi")
+    refused = node.cli("environments", "previews", "create", "-a", "album", "next").err
     assert "in place of photos" in refused
     assert "quota" in refused
     (failed,) = list_databases(node, preview)
-    node.ok("quotas", "set", "default", "--memory", "100Gi")
-    node.ok("delete", preview, "--yes")
+    node.ok("admin", "quotas", "set", "default", "--memory", "100Gi")
+    node.ok("apps", "rm", preview, "--yes")
 
-    node.ok("previews", "create", "album", "next")
+    node.ok("environments", "previews", "create", "-a", "album", "next")
     wait_until_deleted(node, failed)
     assert run_shell(node, preview, "touch /mnt/photos/draft; ls $FILES_PATH") == "draft"
     (database,) = list_databases(node, preview)
-    node.ok("delete", "album", "--yes")
+    node.ok("apps", "rm", "album", "--yes")
     wait_until_deleted(node, database)
     assert run_shell(node, "photos", "ls /data", "server") == "private"
 
@@ -112,10 +112,10 @@ def test_an_external_resource_is_refused_until_it_has_a_substitute(node: NodePro
         body = {"id": name, "type": "external", "url": f"postgresql://app@{name}.invalid/app"}
         node.api("POST", "/api/v1/resources", body).raise_for_status()
     node.ok("deploy", source.url, "--name", "tenant")
-    node.ok("resources", "bind", "hosted", "tenant")
-    node.ok("previews", "configure", "tenant", "--databases", "empty")
-    assert "hosted runs outside IARNet" in node.cli("previews", "create", "tenant", "main").err
-    node.ok("resources", "bind", "sandbox", preview)
+    node.ok("resources", "bind", "-a", "tenant", "hosted")
+    node.ok("environments", "preview-policy", "set", "tenant", "--databases", "empty")
+    assert "hosted runs outside IARNet" in node.cli("environments", "previews", "create", "-a", "tenant", "main").err
+    node.ok("resources", "bind", "-a", preview, "sandbox")
     node.ok("deploy", preview)
     assert run_shell(node, preview, "echo $PGHOST") == "sandbox.invalid"
 
@@ -130,9 +130,9 @@ def test_a_preview_has_its_own_database_on_kubernetes(kube: KubernetesCluster, t
         (source.path / "index.html").unlink()  # this node has no engine that could build the page
         source.commit()
         node.ok("backups", "create", "sales")
-        node.ok("previews", "create", "cashbox", "next")
+        node.ok("environments", "previews", "create", "-a", "cashbox", "next")
         query(node, preview := "cashbox-br-next", "INSERT INTO orders VALUES (2)")
         assert [query(node, app, "SELECT sum(id) FROM orders") for app in ("cashbox", preview)] == ["1", "3"]
         (database,) = list_databases(node, preview)
-        node.ok("previews", "rm", preview, "--yes")
+        node.ok("environments", "previews", "rm", preview, "--yes")
         until(lambda: not list_objects(kube, node, database, "pods,pvc"), "its data is deleted", WITHIN_S)

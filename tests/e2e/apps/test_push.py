@@ -75,7 +75,7 @@ def test_five_pushes_deploy_the_newest_commit_once(node: NodeProcess, repositori
     manifest = "components:\n" + "".join(COMPONENT.format(name=name) for name in names)
     source = repository(repositories / "site", **{"iarnet.yaml": manifest, **files})
     node.ok("deploy", source.url, "--name", "site")
-    secret = node.ok("push", "enable", "site", "--json").json["secret"]
+    secret = node.ok("deployments", "on-push", "set", "site", "--json").json["secret"]
     before = node.containers("site")
 
     commits = [source.write("web/index.html", f"version {number}").commit() for number in range(5)]
@@ -87,7 +87,7 @@ def test_five_pushes_deploy_the_newest_commit_once(node: NodeProcess, repositori
     assert [each["duplicates"] for each in deliveries] == [1] * 5
     assert [each["deployment_id"] for each in deliveries if each["status"] == "succeeded"] == ["site.2"]
     assert HTTP.get(node.address("site", "web")).text == "version 4"
-    assert f"Deployed commit {commits[4][:12]}." in node.ok("push", "deliveries", "site").out
+    assert f"Deployed commit {commits[4][:12]}." in node.ok("deployments", "on-push", "deliveries", "site").out
 
     operations = read(node, "site", "deployments")[0]["progress"]["timeline"]["operations"]
     assert [each["component"] for each in operations if each["kind"] == "build"] == ["web"]
@@ -106,14 +106,14 @@ def test_five_pushes_deploy_the_newest_commit_once(node: NodeProcess, repositori
     assert list_pushed_commits(node, "site") == [("succeeded", commits[4]), ("succeeded", commits[0])]
     assert HTTP.get(node.address("site", "web")).text == "version 0"
 
-    node.ok("delete", "site", "--yes")
+    node.ok("apps", "rm", "site", "--yes")
     assert send(node, "site", pushes[0]) == 401
 
 
 def test_polling_deploys_a_commit_and_reports_a_broken_one(node: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "polled", worker("one", stop_grace_period="1s"))
     node.ok("deploy", source.url, "--name", "polled")
-    assert "every 5 s" in node.ok("push", "enable", "polled", "--poll", "5", "--no-webhook").out
+    assert "every 5 s" in node.ok("deployments", "on-push", "set", "polled", "--poll", "5", "--no-webhook").out
 
     def has_delivery(status: str, commit: str) -> bool:
         return (status, commit) in [(d["status"], d["commit"]) for d in read(node, "polled", "push/deliveries")]
@@ -123,14 +123,14 @@ def test_polling_deploys_a_commit_and_reports_a_broken_one(node: NodeProcess, re
     running = node.containers("polled")
     broken = source.write("iarnet.yaml", "components: [").commit()
     until(lambda: has_delivery("failed", broken), "the failure is recorded", WITHIN_S)
-    until(lambda: "push.failed" in node.ok("events", "polled").out, "the failure is reported", WITHIN_S)
+    until(lambda: "push.failed" in node.ok("apps", "events", "polled").out, "the failure is reported", WITHIN_S)
     assert node.containers("polled") == running
     assert node.api("GET", "/api/v1/apps/polled").json()["commit"] == good
-    assert "is not deployed on push" in node.ok("push", "disable", "polled").out
+    assert "is not deployed on push" in node.ok("deployments", "on-push", "rm", "polled").out
 
 
 def test_status_does_not_import_pydantic(node: NodeProcess, repositories: Path) -> None:
-    node.ok("import", application(repositories / "quick", worker("one")).url)
+    node.ok("apps", "import", application(repositories / "quick", worker("one")).url)
     argv = [sys.executable, "-X", "importtime", "-m", "iarnet", "status", "quick"]
     environment = {"IARNET_DATA_DIR": str(node.data)}
     done = subprocess.run(argv, env=environment, cwd=repositories, capture_output=True, text=True, check=True)
@@ -154,7 +154,7 @@ def test_a_hanging_import_is_visible_and_can_be_cancelled(node: NodeProcess) -> 
             assert f"{address}/team/hang.git" in read(node, "hang", "events")[1]["message"]
             assert "hang  importing" in node.ok("status", "hang").out
 
-            node.ok("cancel", "hang")
+            node.ok("deployments", "cancel", "hang")
             assert node.wait_for_run(run)["status"] == "cancelled"
             held.settimeout(WITHIN_S)
             while held.recv(65536):  # it ends when Git has been killed

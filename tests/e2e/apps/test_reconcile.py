@@ -97,8 +97,8 @@ def objects(running: NodeProcess, engine: docker.APIClient) -> Iterator[EngineOb
 
 
 def reconcile(node: NodeProcess, *words: str, code: int = 0) -> list[dict[str, Any]]:
-    """Run `iarnet reconcile` and return the findings."""
-    done = node.cli("--json", "reconcile", *words)
+    """Run `iarnet node reconcile` and return the findings."""
+    done = node.cli("--json", "node", "reconcile", *words)
     assert done.code == code, done.out + done.err
     [report] = done.json["providers"]
     found: list[dict[str, Any]] = report["findings"]
@@ -154,7 +154,7 @@ def test_restart_reconciles_engine_and_ignores_foreign_objects(
     [kept] = reconcile(running, "--dry-run", "--remove-volumes")
     assert (kept["action"], kept["name"], kept["outcome"]) == ("remove", "db/data", "")
     assert [f["action"] for f in reconcile(running)] == ["keep"]
-    assert running.cli("--json", "reconcile", "--remove-volumes").code == 3, "confirmation is required"
+    assert running.cli("--json", "node", "reconcile", "--remove-volumes").code == 3, "confirmation is required"
     assert [f["outcome"] for f in reconcile(running, "--remove-volumes", "--yes")] == ["done"]
     assert reconcile(running) == []
     assert data not in objects.list_owned()
@@ -171,12 +171,12 @@ def test_network_in_foreign_use_is_kept_and_reported(running: NodeProcess, objec
     assert f"squatter-{objects.owner}" in left["problem"]
     assert objects.runs(stranger)
     objects.engine.remove_container(objects.foreign.pop(), force=True)
-    assert "removed" not in running.ok("reconcile", "--dry-run").out
-    done = running.ok("reconcile")
+    assert "removed" not in running.ok("node", "reconcile", "--dry-run").out
+    done = running.ok("node", "reconcile")
     assert "squatted was deleted" in done.out
     assert network not in objects.list_owned()
-    assert "no drift" in running.ok("reconcile").out
-    assert running.cli("reconcile", "--provider", "nowhere").code == 4
+    assert "no drift" in running.ok("node", "reconcile").out
+    assert running.cli("node", "reconcile", "--provider", "nowhere").code == 4
 
 
 def test_app_stopped_while_engine_was_unreachable_is_removed_later(
@@ -186,7 +186,7 @@ def test_app_stopped_while_engine_was_unreachable_is_removed_later(
     proxy.cut()
     until(lambda: status_of(running) == "unreachable", "the engine is unreachable")
     # The watch may already be migrating the application; the stop then has to wait.
-    until(lambda: running.cli("stop", "halted").code == 0, "it is stopped")
+    until(lambda: running.cli("apps", "stop", "halted").code == 0, "it is stopped")
     assert list_engine_objects(docker_url, "halted")
     proxy.restore()
     until(lambda: not list_engine_objects(docker_url, "halted"), "nothing of it is left")

@@ -73,7 +73,7 @@ def test_reset_does_not_terminate_a_running_change(
 
     assert "would terminate" in laptop.read_refusal(*RESET, "-w", "change.busy", "-r", failed)
     assert "one at a time" in laptop.read_refusal(*RESET, "--query", "IarnetApp = 'busy'", "--yes")
-    until(lambda: running.cli("exec", "busy", "web", "touch", "/tmp/go").code == 0, "the new instance runs")
+    until(lambda: running.cli("exec", "-a", "busy", "web", "touch", "/tmp/go").code == 0, "the new instance runs")
     assert running.wait_for_run(later)["status"] == "succeeded"
 
 
@@ -98,7 +98,7 @@ async def test_no_reset_repeats_a_deletion_or_a_restore(running: NodeProcess, re
     await run("change.ledger", "backups", "create", "ledger")
     (backup,) = running.api("GET", "/api/v1/backups?app=ledger").json()["backups"]
     await run("change.ledger", "backups", "restore", backup["id"], "--yes")
-    running.ok("exec", "ledger", "db", "touch", "/data/entry")
+    running.ok("exec", "-a", "ledger", "db", "touch", "/data/entry")
     paths = ("apps/ledger/deployments", "apps/cache/deployments", "backups")
     before = [running.api("GET", f"/api/v1/{path}").json() for path in paths], running.instances("cache")
 
@@ -110,4 +110,4 @@ async def test_no_reset_repeats_a_deletion_or_a_restore(running: NodeProcess, re
 
     assert ([running.api("GET", f"/api/v1/{path}").json() for path in paths], running.instances("cache")) == before
     script = 'ls /data; echo "${MODE:-new}"'
-    assert running.ok("exec", "ledger", "db", "--", "sh", "-c", script).out.split() == ["entry", "new"]
+    assert running.ok("exec", "-a", "ledger", "db", "--", "sh", "-c", script).out.split() == ["entry", "new"]

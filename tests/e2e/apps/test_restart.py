@@ -1,4 +1,4 @@
-"""`iarnet restart` replaces the running instances without dropping a request."""
+"""`iarnet apps restart` replaces the running instances without dropping a request."""
 
 from pathlib import Path
 
@@ -22,7 +22,7 @@ def restart_under_load(node: NodeProcess, app: str, *words: str) -> tuple[list[s
     """Restart while sending requests, none of which may fail. Return the distinct responses and the output."""
     with generate_load(httpx.URL(node.address(app)).port or 0, per_s=20) as load:
         until(lambda: load.count, "the old instance responds")
-        output = node.ok("restart", app, *words).out
+        output = node.ok("apps", "restart", app, *words).out
         until(lambda: len(load.answers) == 2, "the new instance responds")
     assert load.failures == []
     return list(load.answers), output
@@ -37,7 +37,7 @@ def test_restart_of_a_single_replica_drops_no_request(running: NodeProcess, repo
     source = application(repositories / "single", server(command=SERVE_HOSTNAME), worker("other"))
     running.ok("deploy", source.url, "--name", "single")
     before = running.containers("single")
-    _, output = restart_under_load(running, "single", "web")
+    _, output = restart_under_load(running, "single", "-c", "web")
     assert "single: restart succeeded" in output
     after = running.containers("single")
     assert (len(after["web"] - before["web"]), len(after["web"]), after["other"]) == (1, 1, before["other"])
@@ -54,8 +54,8 @@ def test_requests_wait_for_a_component_that_stops_first(running: NodeProcess, re
     assert responses == ["x", "xx"], "the volume is kept"
     assert "the gateway holds new requests" in output
     assert running.containers("stateful")["seed"] == before["seed"], "a completed job does not run again"
-    expect_cli_error(running, "restart", "stateful", "seed", code="Conflict", status=5)
-    expect_cli_error(running, "restart", "stateful", "absent", code="NotFound", status=4)
+    expect_cli_error(running, "apps", "restart", "stateful", "-c", "seed", code="Conflict", status=5)
+    expect_cli_error(running, "apps", "restart", "stateful", "-c", "absent", code="NotFound", status=4)
 
 
 @pytest.mark.slow
@@ -79,19 +79,19 @@ def test_restart_applies_secrets_but_no_commit_and_keeps_the_rollback_target(
     source.write("version", "two").commit()
     running.ok("deploy", app)
     set_secret("new-key")
-    running.ok("restart", app)
+    running.ok("apps", "restart", app)
     assert get_page() == "two new-key"
     restarted = running.instances(app)
     running.ok("deploy", app)
     assert running.instances(app) == restarted, "the next deployment has nothing to replace"
 
     source.write("version", "three").commit()
-    running.ok("import", source.url, "--name", app)
-    assert "building" not in running.ok("restart", app).err
+    running.ok("apps", "import", source.url, "--name", app)
+    assert "building" not in running.ok("apps", "restart", app).err
     assert get_page() == "two new-key"
     running.ok("rollback", app)
     assert get_page() == "one new-key"
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
 
 
 @pytest.mark.slow
@@ -100,17 +100,17 @@ def test_failed_restart_is_reported_and_keeps_the_old_instances(running: NodePro
     guest = worker("guest", "sh -c 'wget -O- http://host:8080/index.html && exec sleep 1000000'", needs="[host]")
     source = application(repositories / "refused", server("host"), guest)
     running.ok("deploy", source.url, "--name", "refused")
-    running.ok("exec", "refused", "host", "mv", "/tmp/pages/index.html", "/tmp/index.html")
+    running.ok("exec", "-a", "refused", "host", "mv", "/tmp/pages/index.html", "/tmp/index.html")
     before = running.instances("refused")
-    expect_cli_error(running, "restart", "refused", "guest", code="InstanceExited", status=1)
+    expect_cli_error(running, "apps", "restart", "refused", "-c", "guest", code="InstanceExited", status=1)
     assert running.instances("refused") == before
     assert list_deployments(running, "refused")[0] == ("restart", "rolled-back")
 
-    running.ok("exec", "refused", "host", "mv", "/tmp/index.html", "/tmp/pages/index.html")
+    running.ok("exec", "-a", "refused", "host", "mv", "/tmp/index.html", "/tmp/pages/index.html")
     running.ok("retry", "refused")
     assert sorted(running.instances("refused")) == ["iarnet-refused-guest-r3-0", "iarnet-refused-host-r1-0"]
 
-    run = running.ok("--json", "restart", "refused", "guest", "--detach").json
+    run = running.ok("--json", "apps", "restart", "refused", "-c", "guest", "--detach").json
     until(lambda: running.api("GET", run["follow"]).json()["status"] == "succeeded", "the restart has ended")
 
 
@@ -120,4 +120,7 @@ def test_incomplete_deployment_is_not_restarted(running: NodeProcess, repositori
     running.ok("deploy", source.url, "--name", "partial")
     broken = ("--set", "web.command=false", "--on-failure", "hold")
     expect_cli_error(running, "deploy", "partial", *broken, code="InstanceExited", status=1)
-    assert "iarnet rollback" in expect_cli_error(running, "restart", "partial", code="Conflict", status=5)["hint"]
+    assert (
+        "iarnet rollback"
+        in expect_cli_error(running, "apps", "restart", "partial", code="Conflict", status=5)["hint"]
+    )

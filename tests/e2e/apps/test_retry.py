@@ -107,7 +107,7 @@ def test_exited_component_is_explained_and_retry_resumes(
     assert set(running.containers("torn")) == {"data", "api", "web"}
     assert other_containers(running, "torn") == kept
     assert latest_deployment(running, "torn")["cause"] == "retry"
-    running.ok("delete", "torn", "--yes", "--delete-data")
+    running.ok("apps", "rm", "torn", "--yes", "--delete-data")
     assert list_engine_objects(docker_url, "torn") == []
 
 
@@ -165,7 +165,7 @@ def test_a_failed_second_revision_is_rolled_back_to_the_same_address(
     assert (app["status"], app["revision"]) == ("running", 1)
     assert running.address("back") == address
     assert running.cli("rollback", "back", "--revision", "99").code == 4
-    running.ok("stop", "back")
+    running.ok("apps", "stop", "back")
     refused = running.cli("retry", "back")
     assert refused.code == 5, "retrying must not start what was stopped"
     assert "stop" in refused.err
@@ -198,14 +198,14 @@ def test_a_cancelled_first_deployment_leaves_nothing(
     source = repository(repositories / "slow", iarnet_DOT_yaml=APP.format(command=SILENT).replace("2s", "300s"))
     running.ok("deploy", source.url, "--name", "slow", "--detach")
     _until_starting(running, "slow")
-    running.ok("cancel", "slow")
+    running.ok("deployments", "cancel", "slow")
     _until_ended(running, "slow", "cancelled")
     assert running.containers("slow") == {}
     assert list_engine_objects(docker_url, "slow") in ([], ["iarnet-slow"]), (
         "at most the network, which goes with the app"
     )
     assert running.api("GET", "/api/v1/apps/slow").json()["status"] == "stopped"
-    assert running.cli("cancel", "slow").code == 5, "nothing is left to be cancelled"
+    assert running.cli("deployments", "cancel", "slow").code == 5, "nothing is left to be cancelled"
     until(lambda: _status(running, "watch.slow") != "WORKFLOW_EXECUTION_STATUS_RUNNING", "nothing is watched")
     recommit(source, GOOD)
     running.ok("retry", "slow")
@@ -268,6 +268,6 @@ def test_following_a_hint_does_not_deploy_other_changes(running: NodeProcess, re
     running.ok("rollback", "advice")
     assert version() == "first"
 
-    hint = expect_cli_error(running, "scale", "advice", "web=2", code="InvalidComponent", status=3)["hint"]
+    hint = expect_cli_error(running, "scale", "-a", "advice", "web=2", code="InvalidComponent", status=3)["hint"]
     running.ok(*hint.split("`")[1].split()[1:])
     assert version() == "first", "the commit that was rolled back stays so"

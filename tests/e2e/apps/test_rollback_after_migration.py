@@ -55,7 +55,7 @@ def test_earlier_revision_serves_and_can_be_changed(tmp_path: Path, docker_url: 
         assert {HTTP.get(app["addresses"]["web"]).text for _ in range(12)} == {page}
 
     def read_schema() -> str:
-        return node.ok("jobs", "run", "ledger", "migrate", "python", "-c", _READ_SCHEMA).out.strip()
+        return node.ok("tasks", "jobs", "run", "-a", "ledger", "migrate", "python", "-c", _READ_SCHEMA).out.strip()
 
     require_restic()
     source = repository(
@@ -74,18 +74,20 @@ def test_earlier_revision_serves_and_can_be_changed(tmp_path: Path, docker_url: 
             "migrations/versions/two.py", _MIGRATION.format("two", "one")
         ).commit()
         node.ok("deploy", "ledger")
-        node.ok("rollout", "abort", "ledger")
+        node.ok("deployments", "rollouts", "abort", "-a", "ledger")
         assert node.api("GET", "/api/v1/apps/ledger").json()["commit"] == first
-        until(lambda: "rolled-back" in node.ok("rollout", "ls", "ledger").out, "the rollout ends", 120)
+        until(
+            lambda: "rolled-back" in node.ok("deployments", "rollouts", "ls", "ledger").out, "the rollout ends", 120
+        )
         until(lambda: node.api("GET", "/api/v1/apps/ledger").json()["deployment"]["finished_at"], "its change ends")
         require_serving("one", first)
 
-        node.ok("env", "set", "ledger", "X_FLAG=a")
+        node.ok("env", "set", "-a", "ledger", "X_FLAG=a")
         require_serving("one", first)
         rollback = node.ok("rollback", "ledger")
         assert "--run-jobs" in rollback.out + rollback.err
-        node.ok("stop", "ledger")
-        node.ok("start", "ledger")
+        node.ok("apps", "stop", "ledger")
+        node.ok("apps", "start", "ledger")
         require_serving("one", first)
         assert read_schema() == "two"
         backup = node.ok("--json", "backups", "create", "ledger").json

@@ -114,11 +114,11 @@ def test_bad_canary_is_rolled_back_and_good_one_promoted_although_the_node_is_ki
         shop.require_only(1)
     assert {*load.failures} == {"500 bad"}
     assert node.instances(shop.name) == stable
-    assert node.cli("rollout", "status", shop.name, "--wait").code != 0
+    assert node.cli("deployments", "rollouts", "show", "-a", shop.name, "--wait").code != 0
 
     with generate_load(shop.port) as load:
         shop.deploy_with_kills("good", "--set", "web.env.FAIL_EVERY=")
-        assert "promoted" in node.ok("rollout", "status", shop.name, "--wait").out
+        assert "promoted" in node.ok("deployments", "rollouts", "show", "-a", shop.name, "--wait").out
         shop.require_only(3)
     assert (load.failures, {*load.answers}) == ([], {"one", "good"})
     assert shop.get() == {"good"}
@@ -136,16 +136,16 @@ def test_blue_green_switches_in_both_directions_without_a_failed_request(node: N
         assert web["preview_url"] == f"http://{web['preview_host']}:{shop.port}"
         assert (shop.get(Host=web["preview_host"]), shop.get(), {*load.answers}) == ({"two"}, {"one"}, {"one"})
         both = node.instances(shop.name)
-        node.ok("rollout", "promote", shop.name)
+        node.ok("deployments", "rollouts", "promote", "-a", shop.name)
         until(lambda: "two" in load.answers, "the new revision serves")
         assert (shop.get(), shop.rollout["status"], node.instances(shop.name)) == ({"two"}, "switched", both)
-        node.ok("rollout", "abort", shop.name)
+        node.ok("deployments", "rollouts", "abort", "-a", shop.name)
         shop.wait_for("rolled-back")
         shop.require_only(1)
         assert shop.get() == {"one"}
 
         shop.deploy("three", "--set", "*.rollout.keep=1s")
-        node.ok("rollout", "promote", shop.name)
+        node.ok("deployments", "rollouts", "promote", "-a", shop.name)
         shop.wait_for("promoted")
         shop.require_only(3)
     assert (load.failures, shop.get()) == ([], {"three"})
@@ -157,16 +157,16 @@ def test_other_changes_never_promote_the_new_revision(node: NodeProcess, tmp_pat
     with generate_load(shop.port, per_s=20) as load:
         shop.deploy("two")
         assert (shop.get(), shop.get(**beta), shop.get(Cookie="a=b; beta=yes")) == ({"one"}, {"two"}, {"two"})
-        assert node.ok("--json", "reconcile", "--dry-run").out.count("duplicate") == 0
+        assert node.ok("--json", "node", "reconcile", "--dry-run").out.count("duplicate") == 0
         both = node.instances(shop.name)
-        node.ok("start", shop.name)  # planned like a repair
+        node.ok("apps", "start", shop.name)  # planned like a repair
         assert (shop.rollout["status"], node.instances(shop.name)) == ("awaiting-approval", both)
-        for command in (("restart", shop.name), ("scale", shop.name, "web=0")):
+        for command in (("apps", "restart", shop.name), ("scale", "-a", shop.name, "web=0")):
             assert "RolloutRefused" in node.cli(*command).err
         assert "--skip-rollout" in node.cli("deploy", shop.name, "--set", "web.health.path=/other").err
 
         shop.deploy("three")
-        assert "superseded" in node.ok("rollout", "ls", shop.name).out
+        assert "superseded" in node.ok("deployments", "rollouts", "ls", shop.name).out
         assert (shop.get(), shop.get(**beta), len(node.instances(shop.name))) == ({"one"}, {"three"}, 2)
 
         assert node.cli("deploy", shop.name, "--set", "web.env.EXIT=1").code != 0
@@ -175,8 +175,8 @@ def test_other_changes_never_promote_the_new_revision(node: NodeProcess, tmp_pat
     assert (load.failures, {*load.answers}) == ([], {"one"})
 
     shop.deploy("five", "--set", "web.env.EXIT=")
-    node.ok("stop", shop.name)
-    node.ok("start", shop.name)
+    node.ok("apps", "stop", shop.name)
+    node.ok("apps", "start", shop.name)
     shop.require_only(1)
     assert shop.rollout["status"] == "rolled-back"
 
@@ -188,7 +188,7 @@ def test_other_changes_never_promote_the_new_revision(node: NodeProcess, tmp_pat
 
     shop.deploy("seven")
     id = shop.rollout["id"]
-    node.ok("delete", shop.name, "--yes")
+    node.ok("apps", "rm", shop.name, "--yes")
     assert node.api("GET", f"/api/v1/rollouts/{shop.name}/{id}").status_code == 404
     describe = ("workflow", "describe", "--workflow-id", f"rollout.{id}", "-o", "json")
     until(lambda: "STATUS_COMPLETED" in node.temporal(*describe).out, "the workflow ends")
@@ -201,7 +201,7 @@ def test_canary_without_traffic_or_that_crashes_is_rolled_back(node: NodeProcess
     shop.require_only(1)
 
     shop.deploy("three", "--set", "web.rollout.timeout=1h")
-    assert "--force" in node.cli("rollout", "promote", shop.name).err
+    assert "--force" in node.cli("deployments", "rollouts", "promote", "-a", shop.name).err
     container = node.instances(shop.name)["iarnet-lull-web-r3-0"]
     with closing(docker.DockerClient(node.docker_url)) as engine:
         engine.containers.get(container).kill()
@@ -216,15 +216,19 @@ def test_scaling_applies_to_both_revisions_and_outlasts_the_rollout(node: NodePr
     shop, beta = create_shop(node, tmp_path, "elastic", strategy="ab", header="X-Beta=yes"), {"X-Beta": "yes"}
     shop.deploy("two")
     with generate_load(shop.port, per_s=20) as load:
-        node.ok("autoscale", "set", shop.name, "web", "--min", "3", "--max", "4", "--memory", "90")
-        until(lambda: "scaled web from 1 to 3" in node.ok("events", shop.name).out, "the autoscaler acts", WITHIN_S)
+        node.ok("apps", "autoscale", "set", "-a", shop.name, "web", "--min", "3", "--max", "4", "--memory", "90")
+        until(
+            lambda: "scaled web from 1 to 3" in node.ok("apps", "events", shop.name).out,
+            "the autoscaler acts",
+            WITHIN_S,
+        )
         assert list_instances() == ["r1-0", "r1-1", "r1-2", "r2-0", "r2-1", "r2-2"]
-        node.ok("autoscale", "rm", shop.name, "web")
-        node.ok("scale", shop.name, "web=2")
-        node.ok("start", shop.name)  # planned like a repair
+        node.ok("apps", "autoscale", "rm", "-a", shop.name, "web")
+        node.ok("scale", "-a", shop.name, "web=2")
+        node.ok("apps", "start", shop.name)  # planned like a repair
         assert list_instances() == ["r1-0", "r1-1", "r2-0", "r2-1"]
         assert (shop.rollout["status"], shop.get(), shop.get(**beta)) == ("awaiting-approval", {"one"}, {"two"})
-        node.ok("rollout", "abort", shop.name)
+        node.ok("deployments", "rollouts", "abort", "-a", shop.name)
         shop.wait_for("rolled-back")
     assert (load.failures, {*load.answers}, list_instances()) == ([], {"one"}, ["r1-0", "r1-1"])
     assert "no earlier successful revision" in node.cli("rollback", shop.name).err, "r2 is not a target"
@@ -239,10 +243,10 @@ def test_abort_ends_although_another_component_cannot_be_restored(node: NodeProc
     node.ok("deploy", repository(tmp_path / "stuck", iarnet_DOT_yaml=json.dumps(manifest)).url, "--name", "stuck")
     shop = Shop(node, "stuck")
     shop.deploy("two", "--set", "db.env.VERSION=two")
-    node.ok("rollout", "abort", shop.name)
+    node.ok("deployments", "rollouts", "abort", "-a", shop.name)
     until(lambda: not shop.rollout["is_open"], "the rollout ends", 3 * WITHIN_S)
     assert (shop.rollout["status"], "r1 is incomplete" in shop.rollout["reason"]) == ("rolled-back", True)
     app = node.api("GET", f"/api/v1/apps/{shop.name}").json()
     assert (app["status"], app["revision"], shop.get()) == ("degraded", 1, {"one"})
     assert "iarnet-stuck-web-r2-0" not in node.instances(shop.name)
-    node.ok("delete", shop.name, "--yes")
+    node.ok("apps", "rm", shop.name, "--yes")

@@ -41,7 +41,7 @@ def test_automatic_removals_have_a_history(tmp_path: Path, docker_url: str, repo
         assert trigger("retention") == 0
         until(lambda: list_reports(node, "retention"), "the hourly Schedule prunes the node", 120)
 
-        node.ok("backups", "targets", "add", "nas", str(tmp_path / "nas"))
+        node.ok("backups", "targets", "create", "nas", str(tmp_path / "nas"))
         backup = node.ok("--json", "backups", "create", "attic", "--target", "nas").json["id"]
         (tmp_path / "nas").rename(tmp_path / "unmounted")
         node.api("DELETE", f"/api/v1/backups/{backup}").raise_for_status()

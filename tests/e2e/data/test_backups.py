@@ -49,13 +49,13 @@ def deploy_notes(node: NodeProcess, directory: Path, name: str, kind: str = "wor
 
 
 def run_script(node: NodeProcess, app: str, script: str, component: str = "files") -> str:
-    return node.ok("exec", app, component, "--", "sh", "-ec", script).out.strip()
+    return node.ok("exec", "-a", app, component, "--", "sh", "-ec", script).out.strip()
 
 
 def query(node: NodeProcess, resource: str, sql: str) -> str:
     """Run SQL over the network, which needs the resource's current password."""
     script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$HOSTNAME" -U app --no-align --tuples-only --command "$0"'
-    return node.ok("exec", resource, "server", "--", "sh", "-c", script, sql).out.strip()
+    return node.ok("exec", "-a", resource, "server", "--", "sh", "-c", script, sql).out.strip()
 
 
 def back_up(node: NodeProcess, name: str, *options: str) -> str:
@@ -114,7 +114,7 @@ def test_postgres_is_restored_in_place_under_a_new_name_and_after_its_deletion(r
 
 def test_failed_restores_leave_the_data_as_it_was(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
     deploy_notes(running, repositories, "diary")
-    running.ok("backups", "targets", "add", "fragile", str(tmp_path / "fragile"))
+    running.ok("backups", "targets", "create", "fragile", str(tmp_path / "fragile"))
     run_script(running, "diary", "head -c 2000000 /dev/urandom > /data/noise; touch /data/poison")
     poisoned = back_up(running, "diary", "--target", "fragile")
     run_script(running, "diary", "rm /data/*; echo current > /data/note")
@@ -131,7 +131,7 @@ def test_failed_restores_leave_the_data_as_it_was(running: NodeProcess, reposito
     assert (running.instances("diary"), run_script(running, "diary", "cat /data/note")) == (started, "current")
     assert not list_leftovers(running, "diary")
 
-    assert "WrongBackupKey" in running.cli("backups", "targets", "add", "twin", f"/{tmp_path / 'fragile'}").err
+    assert "WrongBackupKey" in running.cli("backups", "targets", "create", "twin", f"/{tmp_path / 'fragile'}").err
     (tmp_path / "fragile").rename(tmp_path / "unmounted")
     assert "has no repository" in running.cli("backups", "create", "diary", "--target", "fragile").err
     assert not (tmp_path / "fragile").exists()
@@ -147,7 +147,7 @@ def test_full_target_and_wrong_key_change_nothing(running: NodeProcess, reposito
     run_script(running, "album", "echo first > /data/note")
     running.api("PUT", "/api/v1/secrets/tiny/key", {"value": "the-first-key"}).raise_for_status()
     with mount_small_disk(tmp_path / "disk") as disk:
-        running.ok("backups", "targets", "add", "tiny", str(disk / "album"), "--key", "tiny/key")
+        running.ok("backups", "targets", "create", "tiny", str(disk / "album"), "--key", "tiny/key")
         backup = back_up(running, "album", "--target", "tiny")
         run_script(running, "album", "echo second > /data/note; head -c 6000000 /dev/urandom > /data/noise")
         before = run_script(running, "album", "md5sum /data/*")
@@ -186,12 +186,12 @@ def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, 
     previous = started["id"]
     assert f"iarnet backups restore {previous}" in until(find_failure, "the restore has failed", 120)["hint"]
     assert read_status() == "degraded"
-    for command in (("start", "index"), ("backups", "create", "index")):
+    for command in (("apps", "start", "index"), ("backups", "create", "index")):
         refused = running.cli(*command)
         assert f"iarnet backups restore {previous}" in " ".join(refused.err.split()), refused
     assert "in use" in running.cli("backups", "rm", previous, "--yes").err
     until(has_tried_healing, "the health watch has tried a restart and a deployment", 120)
-    assert running.cli("exec", "index", "files", "--", "true").code != 0
+    assert running.cli("exec", "-a", "index", "files", "--", "true").code != 0
 
     running.ok("backups", "restore", previous, "--yes")
     assert run_script(running, "index", "cat /data/note /extra/note") == "new\nnew"
@@ -254,12 +254,14 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
     for name, value in (("s3/access", ACCESS_KEY), ("s3/secret", SECRET_KEY), ("s3/wrong", "not-the-secret-key")):
         running.api("PUT", f"/api/v1/secrets/{name}", {"value": value}).raise_for_status()
     with run_s3_server(tmp_path / "s3") as url:
-        add = ("backups", "targets", "add", "offsite", f"{url}/backups/memo", "--access-key", "s3/access")
+        add = ("backups", "targets", "create", "offsite", f"{url}/backups/memo", "--access-key", "s3/access")
         assert "denies access" in running.cli(*add, "--secret-key", "s3/wrong").err
         running.ok(*add, "--secret-key", "s3/secret")
         assert "is a credential" in running.cli("run", "--secret", "S=s3/secret", "busybox:stable", "env").err
         keep = ("--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0")
-        schedule = running.ok("--json", "backups", "schedule", "memo", "--every", "744", "--target", "offsite", *keep)
+        schedule = running.ok(
+            "--json", "backups", "schedules", "set", "memo", "--every", "744", "--target", "offsite", *keep
+        )
         trigger = ("schedule", "trigger", "--schedule-id", "backup-schedule.memo")
         until(lambda: running.temporal(*trigger).code == 0, "the Temporal Schedule exists")
         (first,) = until(list_good, "the first backup has succeeded", 200)
@@ -297,7 +299,7 @@ def test_postgres_is_restored_on_kubernetes(kube: KubernetesCluster, tmp_path: P
         assert query(node, "register", "SELECT count(*) FROM rows") == "1000"
         until(lambda: len(list_objects(kube, node, "register", "pvc")) == 1, "the scratch volume is gone", 120)
 
-        node.ok("stop", "register")
+        node.ok("apps", "stop", "register")
         stopped = back_up(node, "register")
         node.ok("volumes", "rm", "register/server/data", "--force", "--yes")
         node.ok("backups", "restore", stopped, "--yes")

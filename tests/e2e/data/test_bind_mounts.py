@@ -39,7 +39,7 @@ def test_program_and_repository_both_change_mounted_files(
     source = repository(repositories / "mounted", **{"compose.yaml": COMPOSE}, **dict.fromkeys(COMMITTED, "one\n"))
 
     def run(component: str, script: str) -> str:
-        return running.ok("exec", app, component, "--", "sh", "-c", f"cd /srv && {script}").out
+        return running.ok("exec", "-a", app, component, "--", "sh", "-c", f"cd /srv && {script}").out
 
     def read_files() -> dict[str, str]:
         lines = "".join(run(name, "grep -r . *") for name in ("web", "store")).split()
@@ -88,7 +88,7 @@ def test_program_and_repository_both_change_mounted_files(
     assert "left behind" in " ".join(running.ok("retry", app, "--no-fetch", "--orphan-volumes").out.split())
     assert run("web", "cat site/page") == "three\n"
 
-    until(lambda: running.cli("delete", app, "--yes", "--delete-data").code == 0, "no healing is in the way")
+    until(lambda: running.cli("apps", "rm", app, "--yes", "--delete-data").code == 0, "no healing is in the way")
     assert list_engine_objects(docker_url, app) == []
 
 
@@ -99,16 +99,16 @@ def test_program_replaces_mounted_directories(running: NodeProcess, repositories
     source = repository(repositories / "linked", **{"compose.yaml": compose}, **dict.fromkeys(pages, "one\n"))
     running.ok("deploy", source.url, "--name", app)
     script = "mv linked mine && ln -s mine linked && rm -r dangling file && ln -s /nowhere dangling && touch file"
-    running.ok("exec", app, "web", "--", "sh", "-c", f"cd /site && {script}")
+    running.ok("exec", "-a", app, "web", "--", "sh", "-c", f"cd /site && {script}")
 
     for page in pages:
         source.write(page, "two\n")
     source.commit()
     notes = " ".join(running.ok("deploy", app).out.split())
     assert f"repository changed {', '.join(f'/{page}' for page in sorted(pages[:3]))}." in notes
-    read = running.ok("exec", app, "web", "--", "cat", "/site/mine/deep/page", "/site/plain/deep/page")
+    read = running.ok("exec", "-a", app, "web", "--", "cat", "/site/mine/deep/page", "/site/plain/deep/page")
     assert read.out.split() == ["one", "two"]
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
 
 
 def test_terminal_is_asked_before_data_is_left_behind(running: NodeProcess, repositories: Path) -> None:
@@ -157,7 +157,7 @@ services:
     def write(component: str, paths: str) -> set[str]:
         """Append to the files, and return their owners."""
         script = f"set -e; cd /srv; for f in {paths}; do echo mine >> $f; stat -c %u:%g $f; done"
-        return set(running.ok("exec", app, component, "--", "sh", "-c", script).out.split())
+        return set(running.ok("exec", "-a", app, component, "--", "sh", "-c", script).out.split())
 
     running.ok("deploy", source.url, "--name", app)
     assert write("numeric", "data/new data/sub/new data/sub/seed shop.db uploads/new") == {"1000:2000"}
@@ -166,4 +166,4 @@ services:
     running.ok("deploy", app)
     assert write("numeric", "data/added/new data/added/seed") == {"1000:2000"}
     assert write("named", "site/new site/sub/new site/sub/page notes.json") == {"65534:65534"}
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")

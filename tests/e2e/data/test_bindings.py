@@ -35,7 +35,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
 
 def run_script(node: NodeProcess, app: str, script: str, *arguments: str) -> str | None:
     """Return the output of a script in the component `web`, or None if it fails."""
-    done = node.cli("exec", app, "web", "--", "sh", "-ec", script, "sh", *arguments)
+    done = node.cli("exec", "-a", app, "web", "--", "sh", "-ec", script, "sh", *arguments)
     return done.out.strip() if done.code == 0 else None
 
 
@@ -57,9 +57,9 @@ def test_database_is_replaced_and_rotated_without_losing_a_row(node: NodeProcess
     source = application(repositories / "tally", DATABASE, worker("web", WRITER, needs="[db]", **keys, **FAST))
     node.ok("resources", "create", "files", "journal")
     node.ok("resources", "create", "postgres", "tally-data")
-    node.ok("import", source.url, "--name", "tally")
+    node.ok("apps", "import", source.url, "--name", "tally")
     node.ok("analyze", "tally")
-    node.ok("resources", "bind", "journal", "tally")
+    node.ok("resources", "bind", "-a", "tally", "journal")
     node.ok("deploy", "tally")
 
     def assert_writes_continue() -> None:
@@ -73,7 +73,7 @@ def test_database_is_replaced_and_rotated_without_losing_a_row(node: NodeProcess
         assert {*acknowledged} <= {*stored.split()}
 
     assert_writes_continue()
-    bind = ("resources", "bind", "tally-data", "tally", "--replace", "db")
+    bind = ("resources", "bind", "-a", "tally", "tally-data", "--replace", "db")
     assert "db has data" in node.cli(*bind).err
     survive_crash(node, "binding.copied", *bind, "--copy-data")
     assert [*node.containers("tally")] == ["web"]
@@ -90,10 +90,10 @@ def test_database_is_replaced_and_rotated_without_losing_a_row(node: NodeProcess
     assert len(password) == 32
     assert password not in node.log.read_text() + node.api("GET", "/api/v1/apps/tally/revisions").text
 
-    assert "--restore-replaced" in node.cli("resources", "unbind", "tally-data", "tally").err
-    node.ok("resources", "unbind", "tally-data", "tally", "--restore-replaced")
+    assert "--restore-replaced" in node.cli("resources", "unbind", "-a", "tally", "tally-data").err
+    node.ok("resources", "unbind", "-a", "tally", "tally-data", "--restore-replaced")
     assert run_script(node, "tally", 'psql "$DB_URL" -Atc "SELECT min(id) FROM entries"') == "1"
-    assert node.ok("firewall", "ls", "tally-data", "--json").json["rules"] == []
+    assert node.ok("services", "firewall", "ls", "tally-data", "--json").json["rules"] == []
 
 
 def test_files_are_shared_and_a_failed_binding_is_taken_back(node: NodeProcess, repositories: Path) -> None:
@@ -103,20 +103,21 @@ def test_files_are_shared_and_a_failed_binding_is_taken_back(node: NodeProcess, 
     node.ok("resources", "create", "files", "uploads")
     for app in ("uploader", "gallery"):
         node.ok("deploy", source.url, "--name", app)
-    node.ok("resources", "bind", "uploads", "uploader")
+    node.ok("resources", "bind", "-a", "uploader", "uploads")
     assert run_script(node, "uploader", 'echo photo > "$FILES_PATH/one"') == ""
 
     assert (
-        "uploads is not bound to gallery" in node.cli("resources", "bind", "uploads", "gallery", "--prefix=BAD_").err
+        "uploads is not bound to gallery"
+        in node.cli("resources", "bind", "-a", "gallery", "uploads", "--prefix=BAD_").err
     )
     assert node.ok("resources", "bindings", "gallery", "--json").json == {"bindings": []}
-    node.ok("resources", "bind", "uploads", "gallery", "--path=/srv/photos", "--read-only")
+    node.ok("resources", "bind", "-a", "gallery", "uploads", "--path=/srv/photos", "--read-only")
     assert run_script(node, "gallery", "cat /srv/photos/one") == "photo"
     assert run_script(node, "gallery", "touch /srv/photos/two") is None
     listed = node.api("GET", "/api/v1/resources/uploads/bindings").json()["bindings"]
     assert [(each["app"], each["state"]) for each in listed] == [("gallery", "active"), ("uploader", "active")]
 
-    node.ok("delete", "uploader", "--yes", "--delete-data")
+    node.ok("apps", "rm", "uploader", "--yes", "--delete-data")
     assert run_script(node, "gallery", "cat /srv/photos/one") == "photo"
-    node.ok("resources", "unbind", "uploads", "gallery")
+    node.ok("resources", "unbind", "-a", "gallery", "uploads")
     node.ok("resources", "rm", "uploads", "--yes", "--delete-data")

@@ -54,7 +54,7 @@ def with_peer(tmp_path: Path, type_settings: dict[str, str]) -> Iterator[Cluster
         peer = cluster.add_node_with_engine(None, IMAGES, IARNET_SHARING__IMAGES=IMAGE)
         peer.name = "other"
         start_network(hub, peer)
-        hub.ok("network", "trust", peer.name)
+        hub.ok("network", "trust", "add", peer.name)
         until(lambda: "other" in hub.ok("providers").out, "the peer's provider is listed")
         yield hub
 
@@ -73,7 +73,7 @@ def with_kubernetes(
         stack.enter_context(forward_loopback_port(hub.host, int(kube.registry.rpartition(":")[2])))
         start_network(hub)
         options = ("--kubeconfig", str(kube.kubeconfig), "--namespace", namespace)
-        hub.ok("providers", "add", "other", *options)
+        hub.ok("providers", "create", "other", *options)
         yield hub
 
 
@@ -85,7 +85,7 @@ def test_client_reaches_its_resource_from_every_provider(
     hub: ClusterNode = request.getfixturevalue(setup)
 
     def run_script(script: str) -> str:
-        return hub.cli("exec", "caller", "web", "--", "sh", "-c", script).out.strip()
+        return hub.cli("exec", "-a", "caller", "web", "--", "sh", "-c", script).out.strip()
 
     def assert_connected() -> None:
         until(lambda: run_script('timeout 5 wget -qO- "$VAULT_URL"') == "ok", "the client connects", WITHIN_S)
@@ -93,13 +93,13 @@ def test_client_reaches_its_resource_from_every_provider(
     hub.ok("resources", "create", "vault", "safe", "--provider=local-docker")
     source = application(tmp_path / "caller", worker("web", placement="{provider: other}", stop_grace_period="0s"))
     hub.ok("deploy", source.url, "--name", "caller")
-    hub.ok("resources", "bind", "safe", "caller")
+    hub.ok("resources", "bind", "-a", "caller", "safe")
     assert_connected()
     url = run_script('echo "$VAULT_URL"')
 
     # The client keeps its instance and its address while the resource joins it.
     instances = hub.instances("caller")
-    hub.ok("move", "safe", "server", "--to=other")
+    hub.ok("apps", "move", "-a", "safe", "server", "--to=other")
     assert_connected()
     assert (hub.instances("caller"), run_script('echo "$VAULT_URL"')) == (instances, url)
 
@@ -107,7 +107,7 @@ def test_client_reaches_its_resource_from_every_provider(
     assert_connected()
     assert "Restarted caller" in hub.ok("resources", "rotate", "safe", "--yes").out
     assert_connected()
-    hub.ok("resources", "unbind", "safe", "caller")
+    hub.ok("resources", "unbind", "-a", "caller", "safe")
     assert run_script('echo "$VAULT_URL"') == ""
     networks = ("network", "ls", "--quiet", "--filter=label=iarnet.app=safe")
     until(lambda: not hub.engine.docker(*networks).strip(), "the unused tunnel is removed", WITHIN_S)

@@ -36,7 +36,7 @@ def resource(node: NodeProcess, type_name: str) -> Iterator[str]:
     name = f"own-{type_name}"
     node.ok("resources", "create", type_name, name, timeout_s=TIMEOUT_S)
     yield name
-    node.cli("resources", "unbind", name, APP, timeout_s=TIMEOUT_S)
+    node.cli("resources", "unbind", "-a", APP, name, timeout_s=TIMEOUT_S)
     node.cli("resources", "rm", name, "--yes", "--delete-data", timeout_s=TIMEOUT_S)
 
 
@@ -48,19 +48,19 @@ def test_data_returns_after_the_resource_was_destroyed(node: NodeProcess, type_n
         return node.ok(*words, timeout_s=TIMEOUT_S).out
 
     def store(*words: str) -> list[str]:
-        return run("exec", APP, "client", "--", "python", "/client.py", type_name, *words).split()
+        return run("exec", "-a", APP, "client", "--", "python", "/client.py", type_name, *words).split()
 
-    run("resources", "bind", resource, APP)
+    run("resources", "bind", "-a", APP, resource)
     assert store("first", "second") == ["first", "second"]
     backup = node.ok("--json", "backups", "create", resource, timeout_s=TIMEOUT_S).json["id"]
     assert store("unsaved") == ["first", "second", "unsaved"]
 
-    run("resources", "unbind", resource, APP)
-    assert "outside its volumes" not in run("stop", resource)
+    run("resources", "unbind", "-a", APP, resource)
+    assert "outside its volumes" not in run("apps", "stop", resource)
     run("resources", "rm", resource, "--yes", "--delete-data")
     assert node.ok("--json", "volumes", "ls", resource).json["volumes"] == []
 
     # The restored resource has a new password, which the server must accept in place of the one in its backup.
     run("backups", "restore", backup)
-    run("resources", "bind", resource, APP)
+    run("resources", "bind", "-a", APP, resource)
     assert store("third") == ["first", "second", "third"]

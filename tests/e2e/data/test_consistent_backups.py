@@ -179,16 +179,16 @@ def test_writers_thaw_after_a_crash_and_a_termination(running: NodeProcess, lite
 def test_jobs_and_clients_of_a_resource_are_frozen(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
     running.ok("resources", "create", "files", "shelf")
     deploy_notes(running, repositories, "clerk")
-    running.ok("resources", "bind", "shelf", "clerk", "--path", "/shelf")
+    running.ok("resources", "bind", "-a", "clerk", "shelf", "--path", "/shelf")
     script = f"({APPENDER.format('/shelf')}) & {APPENDER.format('/data')}"
-    running.ok("jobs", "run", "--detach", "clerk", "files", "sh", "-c", script)
+    running.ok("tasks", "jobs", "run", "-a", "clerk", "--detach", "files", "sh", "-c", script)
     run_script(running, "clerk", "until test -e /shelf/second -a -e /data/second; do sleep 1; done")
     for app in ("shelf", "clerk"):
         backup = make_backup(running, app)
         assert (backup["status"], backup["parts"][0]["frozen_s"] > 0) == ("succeeded", True), backup
         (volume,) = extract(running, backup, tmp_path).iterdir()
         assert (volume / "first").stat().st_size - (volume / "second").stat().st_size in (0, 1)
-    running.ok("stop", "clerk")
+    running.ok("apps", "stop", "clerk")
 
 
 def test_volume_without_scratch_space_is_uploaded_frozen(running: NodeProcess, lite: str, tmp_path: Path) -> None:
@@ -209,7 +209,7 @@ def test_volume_without_scratch_space_is_uploaded_frozen(running: NodeProcess, l
 
 def test_sqlite_is_verified_by_its_schedule_and_restored(running: NodeProcess, lite: str) -> None:
     keep = ("--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0")
-    running.ok("backups", "schedule", lite, "--every", "744", "--verify-every", "1", *keep)
+    running.ok("backups", "schedules", "set", lite, "--every", "744", "--verify-every", "1", *keep)
     assert run_schedule(running, lite) == 0
     good = list_backups(running, lite)[0]
     assert good["verified_at"]

@@ -155,17 +155,17 @@ class DataRetentionMachine(ActionMachine):
             self.node.ok("deploy", self.app, "--set", f"web{1 - self.committed.web}.replicas=")
             self.record_revision()
         elif action == "stop":
-            self.node.ok("stop", self.app)
+            self.node.ok("apps", "stop", self.app)
             self.is_running = False
         elif action == "restart" and self.is_running:
             self.restart()
         elif action in ("start", "restart"):
-            self.node.ok("start", self.app)
+            self.node.ok("apps", "start", self.app)
             self.is_running = True
         elif action == "scale":
             running = self.revisions[self.revision]
             replicas = 1 if len(self.list_instances()) > len(MARKERS) else 2
-            self.node.ok("scale", self.app, f"web{running.web}={replicas}")
+            self.node.ok("scale", "-a", self.app, f"web{running.web}={replicas}")
             self.record_revision(running)
         else:
             target = max((number for number in self.revisions if number < self.revision), default=self.revision)
@@ -186,7 +186,7 @@ class DataRetentionMachine(ActionMachine):
                 self.apply("start")
                 self.finds_every_marker_and_the_deployed_release()
         finally:
-            self.node.cli("delete", self.app, "--yes", "--delete-data")
+            self.node.cli("apps", "rm", self.app, "--yes", "--delete-data")
 
     def commit(self, **changes: int) -> None:
         self.committed = replace(self.committed, **changes)
@@ -204,7 +204,7 @@ class DataRetentionMachine(ActionMachine):
             return {each["started_at"] for each in self.list_instances() if each["state"] == "running"}
 
         before = list_starts()
-        self.node.ok("restart", self.app)
+        self.node.ok("apps", "restart", self.app)
         until(lambda: len(list_starts() - before) == len(before), "every instance has restarted", 120)
 
     def list_instances(self) -> list[dict[str, Any]]:
@@ -256,7 +256,7 @@ class OperationsMachine(ActionMachine):
         self.commit()
         self.node.ok("resources", "create", "postgres", self.database, "--set", "version=15")
         self.node.ok("deploy", self.source.url, "--name", self.app)
-        self.node.ok("resources", "bind", self.database, self.app, "--replace", "postgres", "--no-copy-data")
+        self.node.ok("resources", "bind", "-a", self.app, self.database, "--replace", "postgres", "--no-copy-data")
         self.is_running = True
         for component in self.owners:
             self.writers[component] = RecordWriter(self.node.address(self.app, component))
@@ -284,14 +284,14 @@ class OperationsMachine(ActionMachine):
         base, flag = self.candidate or self.stable, string.ascii_uppercase[len(self.flags)]
         self.flags += flag
         self.candidate = Version(base.release, base.flags + flag)
-        self.node.ok("env", "set", self.app, f"FLAG_{flag}=on")
+        self.node.ok("env", "set", "-a", self.app, f"FLAG_{flag}=on")
 
     def abort(self) -> None:
-        self.node.ok("rollout", "abort", self.app)
+        self.node.ok("deployments", "rollouts", "abort", "-a", self.app)
         self.candidate = None
 
     def promote(self) -> None:
-        self.node.ok("rollout", "promote", self.app, "--force")
+        self.node.ok("deployments", "rollouts", "promote", "-a", self.app, "--force")
         self.stable, self.candidate = self.candidate or self.stable, None
 
     def rollback(self) -> None:
@@ -304,14 +304,14 @@ class OperationsMachine(ActionMachine):
         self.candidate = None
 
     def prune(self) -> None:
-        self.node.ok("prune")
+        self.node.ok("node", "prune")
 
     def stop(self) -> None:
-        self.node.ok("stop", self.app)
+        self.node.ok("apps", "stop", self.app)
         self.is_running, self.candidate = False, None
 
     def start(self) -> None:
-        self.node.ok("start", self.app)
+        self.node.ok("apps", "start", self.app)
         self.is_running = True
 
     def backup(self) -> None:
@@ -364,7 +364,7 @@ class OperationsMachine(ActionMachine):
         finally:
             for writer in self.writers.values():
                 writer.close()
-            self.node.cli("delete", self.app, "--yes", "--delete-data")
+            self.node.cli("apps", "rm", self.app, "--yes", "--delete-data")
             self.node.cli("resources", "rm", self.database, "--yes", "--delete-data")
 
     def commit(self) -> int:

@@ -58,7 +58,7 @@ def new(tmp_path_factory: pytest.TempPathFactory, old: NodeProcess, target: Path
 
 def add_target(node: NodeProcess, name: str, target: Path) -> None:
     node.api("PUT", "/api/v1/secrets/nas/key", {"value": KEY}).raise_for_status()
-    node.ok("backups", "targets", "add", name, str(target), "--key", "nas/key")
+    node.ok("backups", "targets", "create", name, str(target), "--key", "nas/key")
 
 
 def restic(target: Path, *words: str, stdin: str = "") -> str:
@@ -85,7 +85,7 @@ def test_new_node_restores_a_resource_and_a_copy_gets_its_own(
     old.ok("resources", "create", "postgres", "main", "--set", "version=15")
     query(old, "main", "CREATE TABLE rows AS SELECT generate_series(1, 100) AS n")
     old.ok("deploy", repository(tmp_path / "api", iarnet_DOT_yaml=STATELESS).url)
-    old.ok("resources", "bind", "main", "api")
+    old.ok("resources", "bind", "-a", "api", "main")
     backup = back_up(old, "api", "--target", "nas")
     (of_resource,) = new.ok("--json", "backups", "ls", "main", "--refresh").json["backups"]
     assert of_resource["id"] in old.cli("backups", "restore", backup, "--yes").err, "it has no data of its own"
@@ -122,11 +122,12 @@ def test_application_returns_after_its_deletion_and_on_a_new_node(
         source.write("iarnet.yaml", NOTES + MIGRATION.format(command=command)).commit()
         old.ok("deploy", "diary")
     old.ok("rollback", "diary")
-    old.ok("env", "set", "diary", "--secret", "--component", "files", f"TOKEN={SECRET}")
-    old.ok("push", "enable", "diary", "--poll", "600")
+    old.ok("env", "set", "-a", "diary", "--sensitive", "--component", "files", f"TOKEN={SECRET}")
+    old.ok("deployments", "on-push", "set", "diary", "--poll", "600")
     old.ok(
         "backups",
-        "schedule",
+        "schedules",
+        "set",
         "diary",
         "--target",
         "nas",
@@ -144,7 +145,7 @@ def test_application_returns_after_its_deletion_and_on_a_new_node(
     shutil.rmtree(source.path)
     check = f'test "$TOKEN" = {SECRET}; cat /data/note'
 
-    old.ok("delete", "diary", "--yes")
+    old.ok("apps", "rm", "diary", "--yes")
     assert old.cli("backups", "restore", backup).code, "the volume was kept, so replacing it needs a confirmation"
     assert old.ok("--json", "backups", "restore", backup, "--yes").json["previous_backup_id"]
     assert run_script(old, "diary", check) == "saved"
@@ -166,7 +167,7 @@ def test_application_returns_after_its_deletion_and_on_a_new_node(
         return [
             job["status"] == "active",
             schedule["enabled"],
-            new.ok("--json", "push", "status", "diary").json["enabled"],
+            new.ok("--json", "deployments", "on-push", "show", "diary").json["enabled"],
         ]
 
     assert list_active() == [False] * 3

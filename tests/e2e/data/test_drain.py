@@ -43,7 +43,7 @@ def test_drain_moves_applications_and_names_what_stays(tmp_path: Path, repositor
         until(lambda: peer.name in list_cordons(node) and node.name in list_cordons(peer), "providers are listed")
         components = server(**QUICK), worker("store", volumes="{data: /data}", **QUICK)
         node.ok("deploy", application(repositories / "lodger", *components).url, "--name", "lodger")
-        node.ok("exec", "lodger", "store", "--", "sh", "-c", "echo kept > /data/file")
+        node.ok("exec", "-a", "lodger", "store", "--", "sh", "-c", "echo kept > /data/file")
         node.ok("deploy", application(repositories / "visitor", worker("idle", **QUICK)).url, "--name", "visitor")
         (task,) = submit(node, describe_script("echo started; sleep 1000"))
         wait_for_output(node, task, "started")
@@ -62,7 +62,7 @@ def test_drain_moves_applications_and_names_what_stays(tmp_path: Path, repositor
         assert (drained.code, f"still has {task}" in drained.out) == (1, True), drained.out + drained.err
         assert (node.list_containers("lodger"), len(peer.list_containers("lodger"))) == ([], 2)
         assert (node.list_containers("visitor"), len(peer.list_containers("visitor"))) == ([], 1)
-        assert node.ok("exec", "lodger", "store", "--", "cat", "/data/file").out == "kept\n"
+        assert node.ok("exec", "-a", "lodger", "store", "--", "cat", "/data/file").out == "kept\n"
         assert "active, cordoned" in node.ok("providers").out
         until(lambda: list_cordons(peer)[node.name], "the peer learns of the cordon")
         assert "its owner has one" in peer.cli("providers", "uncordon", node.name).err
@@ -70,7 +70,7 @@ def test_drain_moves_applications_and_names_what_stays(tmp_path: Path, repositor
         node.ok("tasks", "stop", task)
         wait_for_end(node, task)
         assert "Drained local-docker" in node.ok("providers", "drain", "local-docker").out
-        node.ok("moves", "confirm", "lodger", "--yes")
+        node.ok("volumes", "moves", "confirm", "-a", "lodger", "--yes")
         node.ok("deploy", application(repositories / "latecomer", worker("idle", **QUICK)).url, "--name", "latecomer")
         assert len(peer.list_containers("latecomer")) == 1
         assert "lease" in peer.ok("providers", "drain", "local-docker", "--dry-run").out

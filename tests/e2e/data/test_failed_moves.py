@@ -20,7 +20,7 @@ CUSTOM_IMAGE = "volume-tools:1"
 
 def describe(node: ClusterNode) -> tuple[Any, ...]:
     app = node.api("GET", f"/api/v1/apps/{APP}").json()
-    checksum = node.ok("exec", APP, "store", "--", "md5sum", "/data/file").out
+    checksum = node.ok("exec", "-a", APP, "store", "--", "md5sum", "/data/file").out
     return app["status"], app["revision"], checksum
 
 
@@ -33,9 +33,9 @@ def test_move_succeeds_once_the_image_and_the_space_exist(tmp_path: Path) -> Non
         until(lambda: peer.name in node.ok("providers").out, "the peer's provider is listed")
         store = worker("store", volumes="{data: /data}", placement="{provider: local-docker}", stop_grace_period="1s")
         node.ok("deploy", application(tmp_path / APP, store).url, "--name", APP)
-        node.ok("exec", APP, "store", "--", "dd", "if=/dev/urandom", "of=/data/file", "bs=1M", "count=8")
+        node.ok("exec", "-a", APP, "store", "--", "dd", "if=/dev/urandom", "of=/data/file", "bs=1M", "count=8")
         before, containers = describe(node), node.containers(APP)
-        move = ("move", APP, "store", "--to", peer.name)
+        move = ("apps", "move", "-a", APP, "store", "--to", peer.name)
 
         def require_refusal(*phrases: str) -> None:
             done = node.cli(*move)

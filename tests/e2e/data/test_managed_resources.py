@@ -84,7 +84,7 @@ def is_running(node: NodeProcess, run: dict[str, str]) -> bool:
 
 
 def read_notes(node: NodeProcess, name: str) -> list[str]:
-    return node.ok("exec", name, "server", "sh", "-c", "echo $FILE; cat $FILE").out.split()
+    return node.ok("exec", "-a", name, "server", "sh", "-c", "echo $FILE; cat $FILE").out.split()
 
 
 def get(node: NodeProcess, name: str) -> Any:
@@ -98,15 +98,15 @@ def list_backups(node: NodeProcess, name: str) -> list[tuple[str, str]]:
 
 def test_data_survives_changes_until_its_deletion_is_requested(node: NodeProcess, engine: docker.APIClient) -> None:
     def read() -> str:
-        return node.ok("exec", "logbook", "server", "sh", "-c", "echo $MOOD; cat $FILE").out
+        return node.ok("exec", "-a", "logbook", "server", "sh", "-c", "echo $MOOD; cat $FILE").out
 
     assert "logbook: notebook, ready" in node.ok("resources", "create", "notebook", "logbook").out
-    node.ok("exec", "logbook", "server", "sh", "-c", "echo dear > $FILE")
-    node.ok("resources", "update", "logbook", "--set", "mood=glad")
-    failed = node.cli("resources", "update", "logbook", "--set", "mood=broken")
-    assert (failed.code, "resources update logbook" in failed.err, "iarnet retry" in failed.err) == (1, True, False)
+    node.ok("exec", "-a", "logbook", "server", "sh", "-c", "echo dear > $FILE")
+    node.ok("resources", "set", "logbook", "--set", "mood=glad")
+    failed = node.cli("resources", "set", "logbook", "--set", "mood=broken")
+    assert (failed.code, "resources set logbook" in failed.err, "iarnet retry" in failed.err) == (1, True, False)
     assert (get(node, "logbook")["config"]["mood"], read().split()) == ("glad", ["glad", "dear"])
-    assert "iarnet resources" in node.cli("delete", "logbook", "--yes").err
+    assert "iarnet resources" in node.cli("apps", "rm", "logbook", "--yes").err
 
     node.ok("resources", "rm", "logbook", "--yes")
     assert engine.containers(all=True, filters={"label": ["iarnet.app=logbook", f"{OWNER_LABEL}={node.owner}"]}) == []
@@ -120,11 +120,11 @@ def test_data_survives_changes_until_its_deletion_is_requested(node: NodeProcess
 
 def test_postgresql_keeps_its_rows_in_a_new_major_version(node: NodeProcess) -> None:
     def query(sql: str) -> list[str]:
-        return node.ok("exec", "orders", "server", "psql", "-U", "app", "-Atqc", sql).out.split()
+        return node.ok("exec", "-a", "orders", "server", "psql", "-U", "app", "-Atqc", sql).out.split()
 
     node.ok("resources", "create", "postgres", "orders")
     query("CREATE TABLE orders AS SELECT generate_series(1, 1000)")
-    node.ok("resources", "update", "orders", "--set", "version=16")
+    node.ok("resources", "set", "orders", "--set", "version=16")
     assert query("SELECT count(*) FROM orders") == ["1000"]
     assert query("SHOW data_directory") == ["/var/lib/postgresql/data/16"]
     assert ("upgrade", "succeeded") in list_backups(node, "orders")
@@ -133,8 +133,8 @@ def test_postgresql_keeps_its_rows_in_a_new_major_version(node: NodeProcess) -> 
 
 def test_failed_upgrade_returns_to_the_earlier_version(node: NodeProcess) -> None:
     node.ok("resources", "create", "notebook", "cashbook")
-    node.ok("exec", "cashbook", "server", "sh", "-c", "echo paid > $FILE")
-    failed = node.cli("resources", "update", "cashbook", "--set", "version=3")
+    node.ok("exec", "-a", "cashbook", "server", "sh", "-c", "echo paid > $FILE")
+    failed = node.cli("resources", "set", "cashbook", "--set", "version=3")
     assert "rejected the dump" in failed.err
     assert (get(node, "cashbook")["config"]["version"], get(node, "cashbook")["status"]) == ("1", "ready")
     assert read_notes(node, "cashbook") == ["/data/1", "paid"]
@@ -144,7 +144,7 @@ def test_failed_upgrade_returns_to_the_earlier_version(node: NodeProcess) -> Non
     shutil.rmtree(node.data / "backups")
     (node.data / "backups").touch()
     try:
-        assert "was not changed" in node.cli("resources", "update", "cashbook", "--set", "version=2").err
+        assert "was not changed" in node.cli("resources", "set", "cashbook", "--set", "version=2").err
     finally:
         (node.data / "backups").unlink()
     assert node.containers("cashbook") == containers
@@ -158,11 +158,11 @@ def test_nothing_can_write_during_an_upgrade(node: NodeProcess, engine: docker.A
 
     node.ok("resources", "create", "notebook", "daybook")
     node.ok("deploy", application(tmp_path / "clerk", worker("clerk")).url, "--name", "clerk")
-    node.ok("resources", "bind", "daybook", "clerk")
-    assert "iarnet stop clerk" in node.cli("resources", "update", "daybook", "--set", "version=2").err
-    node.ok("stop", "clerk")
+    node.ok("resources", "bind", "-a", "clerk", "daybook")
+    assert "iarnet apps stop clerk" in node.cli("resources", "set", "daybook", "--set", "version=2").err
+    node.ok("apps", "stop", "clerk")
     script = "echo paid > $FILE; touch /data/gate; setsid sleep 4242 > /dev/null 2>&1 &"
-    node.ok("exec", "daybook", "server", "sh", "-c", script)
+    node.ok("exec", "-a", "daybook", "server", "sh", "-c", script)
     (container,) = node.containers("daybook")["server"]
     assert b"4242" in inspect("ps")
 
@@ -171,26 +171,24 @@ def test_nothing_can_write_during_an_upgrade(node: NodeProcess, engine: docker.A
     assert is_running(node, run), node.api("GET", run["follow"]).text
     until(lambda: b"dumped" in inspect("ls /tmp"), "the data has been read", 180)
     assert b"4242" not in inspect("ps")
-    assert "is being upgraded" in node.cli("exec", "daybook", "server", "true").err
-    assert "is being upgraded" in node.cli("start", "clerk").err
-    assert "in progress" in node.cli("restart", "daybook").err
+    assert "is being upgraded" in node.cli("exec", "-a", "daybook", "server", "true").err
+    assert "is being upgraded" in node.cli("apps", "start", "clerk").err
+    assert "in progress" in node.cli("apps", "restart", "daybook").err
     inspect("rm /data/gate")
     until(lambda: not is_running(node, run), "the upgrade has ended", 300)
 
     assert read_notes(node, "daybook") == ["/data/2", "paid"]
     assert list_backups(node, "daybook") == [("restore", "succeeded"), ("upgrade", "succeeded")]
-    node.ok("start", "clerk")
-    assert node.ok("exec", "clerk", "clerk", "cat", "/notes/2").out.split() == ["paid"]
+    node.ok("apps", "start", "clerk")
+    assert node.ok("exec", "-a", "clerk", "clerk", "cat", "/notes/2").out.split() == ["paid"]
 
 
 def test_failed_conversion_is_undone_from_the_backup(node: NodeProcess) -> None:
     node.ok("resources", "create", "slate", "board")
-    node.ok("exec", "board", "server", "sh", "-c", "echo chalk > /data/text")
-    assert (
-        "The earlier version runs on its data" in node.cli("resources", "update", "board", "--set", "version=2").err
-    )
+    node.ok("exec", "-a", "board", "server", "sh", "-c", "echo chalk > /data/text")
+    assert "The earlier version runs on its data" in node.cli("resources", "set", "board", "--set", "version=2").err
     assert (get(node, "board")["config"]["version"], get(node, "board")["status"]) == ("1", "ready")
-    assert node.ok("exec", "board", "server", "sh", "-c", "echo $VERSION; cat /data/text").out.split() == [
+    assert node.ok("exec", "-a", "board", "server", "sh", "-c", "echo $VERSION; cat /data/text").out.split() == [
         "1",
         "chalk",
     ]
@@ -202,14 +200,14 @@ def test_terminated_upgrade_keeps_clients_out_until_its_backup_is_restored(node:
         return bool(latest["cause"] == "recover" and latest["status"] != "running")
 
     node.ok("resources", "create", "notebook", "diary")
-    node.ok("exec", "diary", "server", "sh", "-c", "echo dear > $FILE")
+    node.ok("exec", "-a", "diary", "server", "sh", "-c", "echo dear > $FILE")
     run = node.api("PATCH", "/api/v1/resources/diary", {"config": {"version": "4"}}).json()["run"]
     until(lambda: get(node, "diary")["status"] == "restoring" or not is_running(node, run), "version 4 runs", 240)
     assert node.temporal("workflow", "terminate", "-w", "change.diary").code == 0
     until(is_recovered, "the health watch has recovered the application", 180)
-    assert "is being upgraded" in node.cli("exec", "diary", "server", "true").err
+    assert "is being upgraded" in node.cli("exec", "-a", "diary", "server", "true").err
 
-    node.ok("resources", "update", "diary")
+    node.ok("resources", "set", "diary")
     assert read_notes(node, "diary") == ["/data/1", "dear"]
 
 
@@ -219,7 +217,7 @@ def test_plugin_deploys_checks_and_deletes(node: NodeProcess, tmp_path: Path) ->
     assert "FileNotFoundError" in failed.err
     assert get(node, "shelf")["status"] == "failed"
     parent.mkdir()
-    node.ok("resources", "update", "shelf")
+    node.ok("resources", "set", "shelf")
     until(lambda: get(node, "shelf")["status"] == "ready", "the plugin reports it healthy")
     (parent / "shelf").rename(parent / "away")
     until(lambda: "No such file" in get(node, "shelf")["message"], "the plugin reports it missing")

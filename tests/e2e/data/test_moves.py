@@ -89,7 +89,7 @@ class Ledger:
         return found
 
     def list_acknowledged(self) -> set[int]:
-        done = self.controller.cli("exec", self.app, "writer", "--", "cat", "/tmp/acknowledged")
+        done = self.controller.cli("exec", "-a", self.app, "writer", "--", "cat", "/tmp/acknowledged")
         return {int(line) for line in done.out.split()} if done.code == 0 else set()
 
     def wait_for_writes(self) -> None:
@@ -100,7 +100,7 @@ class Ledger:
         self.wait_for_writes()
         acknowledged = self.list_acknowledged()
         query = ("psql", "-U", "postgres", "-Atc", "SELECT n FROM entries")
-        stored = {int(line) for line in self.controller.ok("exec", self.app, "db", "--", *query).out.split()}
+        stored = {int(line) for line in self.controller.ok("exec", "-a", self.app, "db", "--", *query).out.split()}
         assert acknowledged - stored == set()
 
     def get_move(self) -> dict[str, Any]:
@@ -120,7 +120,7 @@ class Ledger:
             if number:
                 node.start()
             else:
-                node.cli("move", self.app, "db", "--to", target, "--detach")
+                node.cli("apps", "move", "-a", self.app, "db", "--to", target, "--detach")
             until(lambda: node.is_dead or self.has_ended(), f"the node is killed at {point}", WITHIN_S)
             assert node.is_dead, (point, self.get_move())
             assert not (faults / point).exists(), node.tail()
@@ -164,13 +164,18 @@ def test_database_moves_to_another_node_and_back(cluster: Cluster, tmp_path: Pat
     ledger.move_with_kills(peer.name, KILLS)
     assert ledger.list_servers() == [peer.name]
     assert peer.name in ledger.list_volumes()
-    assert "iarnet moves confirm" in controller.cli("move", "nomad", "db", "--to", "local-docker").err
+    assert (
+        "iarnet volumes moves confirm"
+        in controller.cli("apps", "move", "-a", "nomad", "db", "--to", "local-docker").err
+    )
 
-    controller.ok("moves", "confirm", "nomad", "--yes")
+    controller.ok("volumes", "moves", "confirm", "-a", "nomad", "--yes")
     assert "iarnet-nomad-db" not in controller.engine.docker("volume", "ls")
-    assert "moved db to local-docker" in controller.ok("move", "nomad", "db", "--to", "local-docker").out
+    assert (
+        "moved db to local-docker" in controller.ok("apps", "move", "-a", "nomad", "db", "--to", "local-docker").out
+    )
     ledger.require_all_rows()
-    controller.ok("moves", "confirm", "nomad", "--yes")
+    controller.ok("volumes", "moves", "confirm", "-a", "nomad", "--yes")
     assert (ledger.get_move()["status"], ledger.list_servers()) == ("completed", [controller.name])
     assert (peer.list_containers(stopped=True), peer.engine.docker("volume", "ls", "--quiet").split()) == ([], [])
 
@@ -183,7 +188,7 @@ def test_database_moves_from_docker_to_kubernetes(cluster: Cluster, kube: Kubern
         stack.enter_context(forward_loopback_port(controller.host, int(kube.registry.rpartition(":")[2])))
         start_network(controller)
         options = ("--namespace", namespace, "--config-value", f"storage_class={storage_class}")
-        controller.ok("providers", "add", "k8s", "--kubeconfig", str(kube.kubeconfig), *options)
+        controller.ok("providers", "create", "k8s", "--kubeconfig", str(kube.kubeconfig), *options)
         ledger = Ledger(controller, "settler", kube=kube, namespace=namespace)
         ledger.deploy(tmp_path)
 
@@ -192,6 +197,6 @@ def test_database_moves_from_docker_to_kubernetes(cluster: Cluster, kube: Kubern
         assert (
             kube.get("statefulsets", f"--namespace={namespace}", "-l=iarnet.component=iarnet-helper")["items"] == []
         )
-        controller.ok("moves", "confirm", "settler", "--yes")
+        controller.ok("volumes", "moves", "confirm", "-a", "settler", "--yes")
         assert "iarnet-settler-db" not in controller.engine.docker("volume", "ls")
         ledger.require_all_rows()

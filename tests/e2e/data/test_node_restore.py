@@ -55,12 +55,12 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             old.api("PUT", "/api/v1/secrets/password", {"value": "hunter22"}).raise_for_status()
             source = application(repositories / "revived", server(volumes="{data: /data}", **QUICK))
             old.ok("deploy", source.url, "--name", "revived", "--secret", "web.env.PASSWORD=password")
-            old.ok("exec", "revived", "web", "--", "sh", "-c", "echo kept > /data/file")
+            old.ok("exec", "-a", "revived", "web", "--", "sh", "-c", "echo kept > /data/file")
             idle = application(repositories / "idle", worker("idle", **QUICK))
             old.ok("deploy", idle.url, "--name", "updated")
             (task,) = submit(old, describe_script("echo started; sleep 1000"))
             wait_for_output(old, task, "started")
-            old.ok("node", "backup", *repository, "--init")
+            old.ok("node", "backup", "create", *repository, "--init")
 
             old.ok("deploy", "updated", "--set", "idle.env.VERSION=2")
             old.ok("deploy", idle.url, "--name", "unrecorded")
@@ -71,12 +71,12 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             shutil.rmtree(old.data)
 
             new.directory.mkdir()
-            new.ok("node", "restore", *repository)
+            new.ok("node", "backup", "restore", *repository)
             assert is_serving(url)
             new.up()
             assert new.token == token
             until(lambda: get_status(new, "updated") == "degraded", "the later deployment is noticed", WITHIN_S)
-            assert "has changed since the node's backup" in new.ok("events", "updated").out
+            assert "has changed since the node's backup" in new.ok("apps", "events", "updated").out
             until(lambda: is_serving(url), "the new gateway serves the same address", WITHIN_S)
 
             (container,) = before["revived"]
@@ -87,7 +87,9 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             source.write("README", "later").commit()
             new.ok("deploy", "revived", "--set", "web.env.VERSION=2")
             assert list_running(engine, new, "revived") != before["revived"]
-            read = new.ok("exec", "revived", "web", "--", "sh", "-c", 'cat /data/file; [ "$PASSWORD" = hunter22 ]')
+            read = new.ok(
+                "exec", "-a", "revived", "web", "--", "sh", "-c", 'cat /data/file; [ "$PASSWORD" = hunter22 ]'
+            )
             assert (read.out, new.address("revived"), is_serving(url)) == ("kept\n", url, True)
 
             assert get_task(new, task)["state"] == "running"
@@ -97,7 +99,7 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             new.ok("deploy", "updated")
             assert (get_status(new, "updated"), len(list_running(engine, new, "updated"))) == ("running", 1)
             assert list_running(engine, new, "unrecorded") == before["unrecorded"]
-            new.ok("reconcile")
+            new.ok("node", "reconcile")
             assert not list_running(engine, new, "unrecorded")
         finally:
             for node in (new, old):
@@ -127,33 +129,35 @@ def test_previews_that_were_extended_after_the_backup_survive(
     previews = extended, restarted = "bazaar-br-extended", "bazaar-br-restarted"
     source = application(repositories / "bazaar", worker("db", volumes="{data: /data}", stop_grace_period="0s"))
     with run_node(tmp_path / "node", docker_url) as node, docker.APIClient(docker_url, "auto", timeout=60) as engine:
-        node.ok("import", source.url, "--name", "bazaar")
+        node.ok("apps", "import", source.url, "--name", "bazaar")
         for branch in ("extended", "restarted"):
             source.create_branch(branch)
-            node.ok("previews", "create", "bazaar", branch)
-            node.ok("exec", f"bazaar-br-{branch}", "db", "--", "sh", "-c", "echo kept > /data/file")
+            node.ok("environments", "previews", "create", "-a", "bazaar", branch)
+            node.ok("exec", "-a", f"bazaar-br-{branch}", "db", "--", "sh", "-c", "echo kept > /data/file")
         # With the node down, the backup can have expiries that have passed, and the test need not wait for them.
         node.kill()
         asyncio.run(set_expiries(timedelta()))
-        node.ok("node", "backup", *repository, "--init")
+        node.ok("node", "backup", "create", *repository, "--init")
         asyncio.run(set_expiries(timedelta(days=7)))
         node.up()
-        node.ok("restart", restarted)
+        node.ok("apps", "restart", restarted)
         promised = list_previews()
 
         node.kill()
         shutil.rmtree(node.data)
-        node.ok("node", "restore", *repository)
+        node.ok("node", "backup", "restore", *repository)
         node.up()
-        until(lambda: "is left as it is" in node.ok("events", restarted).out, "the restart is noticed", WITHIN_S)
+        until(
+            lambda: "is left as it is" in node.ok("apps", "events", restarted).out, "the restart is noticed", WITHIN_S
+        )
         assert [list_previews()[each] >= promised[each] for each in previews] == [True, True]
         assert [read_data(each) for each in previews] == [b"kept\n"] * 2
 
         for preview in (restarted, extended):
-            node.ok("previews", "extend", preview, "1s")
+            node.ok("environments", "previews", "renew", preview, "--ttl", "1s")
         until(lambda: extended not in list_previews(), "the preview that has not changed expires", WITHIN_S)
         assert (get_status(node, restarted), read_data(restarted)) == ("degraded", b"kept\n")
-        node.ok("previews", "rm", restarted, "--yes")
+        node.ok("environments", "previews", "rm", restarted, "--yes")
         until(lambda: not list_previews(), "a user can delete the newer preview", WITHIN_S)
         assert not list_running(engine, node, restarted)
 
@@ -172,27 +176,30 @@ def test_component_that_moved_after_the_backup_never_starts_on_its_old_volume(
         until(lambda: peer.name in node.ok("providers").out, "the peer's provider is listed")
         source = application(repositories / "emigrant", worker("db", volumes="{data: /data}", **QUICK))
         node.ok("deploy", source.url, "--name", "emigrant")
-        node.ok("exec", "emigrant", "db", "--", "sh", "-c", "echo old > /data/file")
-        node.ok("node", "backup", *repository, "--init")
-        node.ok("move", "emigrant", "db", "--to", peer.name)
-        node.ok("exec", "emigrant", "db", "--", "sh", "-c", "echo new > /data/file")
+        node.ok("exec", "-a", "emigrant", "db", "--", "sh", "-c", "echo old > /data/file")
+        node.ok("node", "backup", "create", *repository, "--init")
+        node.ok("apps", "move", "-a", "emigrant", "db", "--to", peer.name)
+        node.ok("exec", "-a", "emigrant", "db", "--", "sh", "-c", "echo new > /data/file")
 
         node.cleanup()
         shutil.rmtree(node.data)
-        node.ok("node", "restore", *repository)
+        node.ok("node", "backup", "restore", *repository)
         start_nodes(node)
-        hint = "iarnet volumes confirm emigrant db"
-        until(lambda: hint in node.ok("events", "emigrant").out, "healing refuses the old volume", WITHIN_S)
+        hint = "iarnet volumes confirm -a emigrant db"
+        until(lambda: hint in node.ok("apps", "events", "emigrant").out, "healing refuses the old volume", WITHIN_S)
         assert hint in " ".join(node.cli("deploy", "emigrant").err.split())
         assert (node.list_containers("emigrant", stopped=True), len(peer.list_containers("emigrant"))) == ([], 1)
-        node.ok("backups", "schedule", "emigrant", "--every", "744")
+        node.ok("backups", "schedules", "set", "emigrant", "--every", "744")
         trigger = ("schedule", "trigger", "--schedule-id", "backup-schedule.emigrant")
         until(lambda: node.temporal(*trigger).code == 0, "the Temporal Schedule exists")
-        until(lambda: "backup was missed" in node.ok("events", "emigrant").out, "the old volume is not backed up")
-        assert hint in node.ok("events", "emigrant").out.partition("backup was missed")[2]
+        until(
+            lambda: "backup was missed" in node.ok("apps", "events", "emigrant").out,
+            "the old volume is not backed up",
+        )
+        assert hint in node.ok("apps", "events", "emigrant").out.partition("backup was missed")[2]
 
         until(lambda: node.list_statuses() == {peer.name: "alive"}, "the peer is found again", WITHIN_S)
-        node.ok("volumes", "confirm", "emigrant", "db", "--provider", peer.name)
-        node.ok("start", "emigrant")
-        assert node.ok("exec", "emigrant", "db", "--", "cat", "/data/file").out == "new\n"
+        node.ok("volumes", "confirm", "-a", "emigrant", "db", "--provider", peer.name)
+        node.ok("apps", "start", "emigrant")
+        assert node.ok("exec", "-a", "emigrant", "db", "--", "cat", "/data/file").out == "new\n"
         assert (node.list_containers("emigrant", stopped=True), len(peer.list_containers("emigrant"))) == ([], 1)

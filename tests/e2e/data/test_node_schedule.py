@@ -21,12 +21,12 @@ CREDENTIALS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_
 
 def set_schedule(node: NodeProcess, target: str, *options: str) -> None:
     at = f"{datetime.now(UTC) + timedelta(hours=3):%H:%M}"  # so that it is not due during the test
-    node.ok("backups", "schedule", "--node", "--target", target, "--at", at, *options)
+    node.ok("backups", "schedules", "set", "--node", "--target", target, "--at", at, *options)
 
 
 def trigger_schedule(node: NodeProcess, target: str) -> None:
     def read_state() -> Any:
-        return node.ok("backups", "schedules", "--json").json["node_schedules"]
+        return node.ok("backups", "schedules", "ls", "--json").json["node_schedules"]
 
     before, command = read_state(), ("schedule", "trigger", "--schedule-id", f"backup-node.default.{target}")
     until(lambda: node.temporal(*command).code == 0, "the Temporal Schedule exists", WITHIN_S)
@@ -41,9 +41,11 @@ def test_a_new_machine_needs_only_the_target_and_its_node_key(tmp_path: Path, do
         with run_node(tmp_path / "old", docker_url) as old:
             for name, value in (("id", ACCESS_KEY), ("secret", SECRET_KEY)):
                 old.api("PUT", f"/api/v1/secrets/{name}", {"value": value}).raise_for_status()
-            old.ok("backups", "targets", "add", "offsite", location, "--access-key", "id", "--secret-key", "secret")
+            old.ok(
+                "backups", "targets", "create", "offsite", location, "--access-key", "id", "--secret-key", "secret"
+            )
             set_schedule(old, "offsite")
-            old.ok("projects", "create", "later")
+            old.ok("admin", "projects", "create", "later")
             trigger_schedule(old, "offsite")
             project_key = old.ok("backups", "targets", "key", "offsite").out
             node_key = old.ok("backups", "targets", "key", "offsite", "--node").out
@@ -58,13 +60,13 @@ def test_a_new_machine_needs_only_the_target_and_its_node_key(tmp_path: Path, do
         restored = machine.call(data, "restore", repository=location, **CREDENTIALS)
         assert restored.exit_code == 0, restored.stderr
     with run_node(tmp_path / "new", docker_url) as new:
-        assert "later" in new.ok("projects", "ls").out
+        assert "later" in new.ok("admin", "projects", "ls").out
         assert new.ok("backups", "targets", "key", "offsite").out == project_key
 
 
 def test_a_failure_alerts_and_retention_keeps_only_good_backups(tmp_path: Path, docker_url: str) -> None:
     def list_ids() -> list[str]:
-        found = node.ok("node", "backups", str(disk), "--key-file", str(key), "--json").json["backups"]
+        found = node.ok("node", "backup", "ls", str(disk), "--key-file", str(key), "--json").json["backups"]
         return [each["id"] for each in found]
 
     def is_alerting() -> bool:
@@ -73,7 +75,7 @@ def test_a_failure_alerts_and_retention_keeps_only_good_backups(tmp_path: Path, 
     require_restic()
     disk, key = tmp_path / "disk", tmp_path / "key"
     with run_node(tmp_path / "node", docker_url) as node:
-        node.ok("backups", "targets", "add", "nas", str(disk))
+        node.ok("backups", "targets", "create", "nas", str(disk))
         set_schedule(node, "nas", "--keep-last", "2", "--keep-daily", "0", "--keep-weekly", "0")
         key.write_text(node.ok("backups", "targets", "key", "nas", "--node").out)
         (first,) = list_ids()
@@ -81,7 +83,7 @@ def test_a_failure_alerts_and_retention_keeps_only_good_backups(tmp_path: Path, 
         unmounted = disk.rename(tmp_path / "unmounted")
         trigger_schedule(node, "nas")
         until(is_alerting, "the alert fires", WITHIN_S)
-        assert "failed" in node.ok("backups", "schedules").out
+        assert "failed" in node.ok("backups", "schedules", "ls").out
         assert not disk.exists()
         unmounted.rename(disk)
 
@@ -99,6 +101,6 @@ def test_a_failure_alerts_and_retention_keeps_only_good_backups(tmp_path: Path, 
         assert list_ids()[1:] == [second]
         until(lambda: not is_alerting(), "the alert is resolved", WITHIN_S)
 
-        assert "--off" in node.cli("backups", "targets", "rm", "nas", "--yes").err
-        set_schedule(node, "nas", "--off")
+        assert "schedules rm" in node.cli("backups", "targets", "rm", "nas", "--yes").err
+        node.ok("backups", "schedules", "rm", "--node", "--target", "nas")
         node.ok("backups", "targets", "rm", "nas", "--yes")

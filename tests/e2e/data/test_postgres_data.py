@@ -25,8 +25,8 @@ def test_rows_survive_deployment_and_stop(running: NodeProcess, repositories: Pa
     def query(sql: str) -> str:
         # Over TCP, because the temporary server that initializes the database listens only on its socket.
         psql = ("env", "PGPASSWORD=not-a-secret", "psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc")
-        until(lambda: running.cli("exec", "books", "ledger", *psql, "SELECT 1").code == 0, "PostgreSQL is up")
-        return running.ok("exec", "books", "ledger", *psql, sql).out.strip()
+        until(lambda: running.cli("exec", "-a", "books", "ledger", *psql, "SELECT 1").code == 0, "PostgreSQL is up")
+        return running.ok("exec", "-a", "books", "ledger", *psql, sql).out.strip()
 
     source = repository(repositories / "books", compose_DOT_yaml=COMPOSE)
     running.ok("deploy", source.url, "--name", "books")
@@ -36,8 +36,8 @@ def test_rows_survive_deployment_and_stop(running: NodeProcess, repositories: Pa
     running.ok("deploy", "books")
     assert running.instances("books") != before
     assert query("SELECT amount FROM entries") == "42"
-    running.ok("stop", "books")
-    running.ok("start", "books")
+    running.ok("apps", "stop", "books")
+    running.ok("apps", "start", "books")
     assert query("SELECT amount FROM entries") == "42"
 
 
@@ -45,7 +45,7 @@ def test_rows_survive_deployment_and_stop(running: NodeProcess, repositories: Pa
 def test_restored_files_get_the_current_generated_password(tmp_path: Path, docker_url: str) -> None:
     def query(sql: str) -> str:
         script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$HOSTNAME" -U postgres -Atc "$0"'
-        return node.ok("exec", "regenerated", "db", "--", "sh", "-c", script, sql).out.strip()
+        return node.ok("exec", "-a", "regenerated", "db", "--", "sh", "-c", script, sql).out.strip()
 
     require_restic()
     compose = 'services: {db: {image: "postgres:15", environment: {POSTGRES_PASSWORD: "${DB_PASSWORD}"}}}'
@@ -53,9 +53,9 @@ def test_restored_files_get_the_current_generated_password(tmp_path: Path, docke
     with run_node(tmp_path / "node", docker_url) as node:
         node.ok("deploy", source.url, "--name", "regenerated")
         query("CREATE TABLE kept AS SELECT 7")
-        node.ok("stop", "regenerated")
+        node.ok("apps", "stop", "regenerated")
         backup = node.ok("--json", "backups", "create", "regenerated").json
-        node.ok("delete", "regenerated", "--yes", "--delete-data")
+        node.ok("apps", "rm", "regenerated", "--yes", "--delete-data")
         node.ok("deploy", source.url, "--name", "regenerated")
         assert node.ok("--json", "backups", "restore", backup["id"], "--yes").json["notes"] == []
         assert query("TABLE kept") == "7"

@@ -99,9 +99,9 @@ def test_database_that_does_not_start_is_restored(running: NodeProcess) -> None:
     running.ok("resources", "create", "postgres", "wrecked", "--set", "version=15")
     query(running, "wrecked", "CREATE TABLE rows AS SELECT generate_series(1, 100) AS n")
     backup = back_up(running, "wrecked")
-    running.ok("stop", "wrecked")
+    running.ok("apps", "stop", "wrecked")
     change_volume(running, "wrecked", "head -c 8192 /dev/urandom > 15/global/pg_control")
-    assert running.cli("start", "wrecked").code != 0
+    assert running.cli("apps", "start", "wrecked").code != 0
 
     assert "wrecked was not running, and has been started" in running.ok("backups", "restore", backup, "--yes").out
     assert (query(running, "wrecked", "SELECT count(*) FROM rows"), read_status(running, "wrecked")) == (
@@ -118,7 +118,7 @@ def test_lost_volumes_are_filled_before_anything_starts(running: NodeProcess, re
     run_script(running, "emptied", "printf a > /data/note; printf b > /extra/note; rm /data/starts")
     instances = running.api("GET", "/api/v1/apps/emptied/instances").json()["instances"]
     (image,) = (each["image"] for each in instances if each["component"] == "files")
-    running.ok("stop", "emptied")
+    running.ok("apps", "stop", "emptied")
     backup = back_up(running, "emptied")
     running.ok("volumes", "rm", "emptied/files/data", "--force", "--yes")
     with docker.APIClient(base_url=running.docker_url, version="auto", timeout=60) as engine:
@@ -139,9 +139,9 @@ def test_program_that_crashes_on_any_data_does_not_prevent_a_restore(
     backup = back_up(running, "flaky", "--component", "files")
     run_script(running, "flaky", "echo bad > /data/note")
     run_script(running, "flaky", "touch /own/broken", "report")
-    assert "`iarnet stop flaky`" in " ".join(running.cli("backups", "restore", backup, "--yes").err.split())
+    assert "`iarnet apps stop flaky`" in " ".join(running.cli("backups", "restore", backup, "--yes").err.split())
 
-    until(lambda: running.cli("stop", "flaky").code == 0, "it is stopped", 120)
+    until(lambda: running.cli("apps", "stop", "flaky").code == 0, "it is stopped", 120)
     failed = running.cli("backups", "restore", backup, "--yes")
     assert (failed.code != 0, "The data was restored, but flaky did not start" in failed.err) == (True, True), (
         failed.err
@@ -153,8 +153,10 @@ def test_crashed_application_is_restored(running: NodeProcess, repositories: Pat
     deploy_notes(running, repositories, "toppled", "database")
     run_script(running, "toppled", "echo good > /data/note")
     backup = back_up(running, "toppled")
-    running.cli("exec", "toppled", "files", "--", "sh", "-c", "touch /data/poison; kill -9 $(pidof httpd)")
-    until(lambda: "restart-failed" in running.ok("--json", "events", "toppled").out, "a restart has failed", 120)
+    running.cli("exec", "-a", "toppled", "files", "--", "sh", "-c", "touch /data/poison; kill -9 $(pidof httpd)")
+    until(
+        lambda: "restart-failed" in running.ok("--json", "apps", "events", "toppled").out, "a restart has failed", 120
+    )
     running.ok("backups", "restore", backup, "--yes")
     assert (run_script(running, "toppled", "ls /data"), read_status(running, "toppled")) == ("note", "running")
 
@@ -165,8 +167,8 @@ def test_safety_backup_avoids_a_full_target(running: NodeProcess, repositories: 
     restore = ("--json", "backups", "restore", back_up(running, "crowded"), "--yes")
     run_script(running, "crowded", "echo second > /data/note")
     with mount_small_disk(tmp_path / "disk") as disk:
-        running.ok("backups", "targets", "add", "nas", str(disk / "crowded"))
-        running.ok("backups", "schedule", "crowded", "--every", "744", "--target", "nas")
+        running.ok("backups", "targets", "create", "nas", str(disk / "crowded"))
+        running.ok("backups", "schedules", "set", "crowded", "--every", "744", "--target", "nas")
         with suppress(OSError):
             (disk / "filler").write_bytes(bytes(5 << 20))
         failed = running.cli(*restore[1:], "--safety-backup", "nas")
@@ -187,11 +189,11 @@ def test_damaged_backup_leaves_a_stopped_application_as_it_is(
     running: NodeProcess, repositories: Path, tmp_path: Path
 ) -> None:
     deploy_notes(running, repositories, "brittle")
-    running.ok("backups", "targets", "add", "fragile", str(tmp_path / "fragile"))
+    running.ok("backups", "targets", "create", "fragile", str(tmp_path / "fragile"))
     run_script(running, "brittle", "head -c 2000000 /dev/urandom > /data/noise")
     backup = back_up(running, "brittle", "--target", "fragile")
     run_script(running, "brittle", "mv /data/noise /data/current")
-    running.ok("stop", "brittle")
+    running.ok("apps", "stop", "brittle")
     damage_largest_pack(tmp_path / "fragile")
     failed = running.cli("backups", "restore", backup, "--yes")
     assert ("BackupCorrupt" in failed.err, ".go:" in failed.err) == (True, False), failed.err
@@ -202,15 +204,15 @@ def test_damaged_backup_leaves_a_stopped_application_as_it_is(
 def test_stopped_and_deleted_applications_are_backed_up(running: NodeProcess, repositories: Path) -> None:
     deploy_notes(running, repositories, "dormant", "database")
     run_script(running, "dormant", "echo kept > /data/note")
-    running.ok("backups", "schedule", "dormant", "--every", "744")
-    running.ok("stop", "dormant")
+    running.ok("backups", "schedules", "set", "dormant", "--every", "744")
+    running.ok("apps", "stop", "dormant")
     assert run_schedule(running, "dormant") == 0
     (scheduled,) = list_backups(running, "dormant")
     assert (scheduled["status"], read_status(running, "dormant")) == ("succeeded", "stopped")
     assert running.ok("--json", "backups", "verify", scheduled["id"]).json["checks"][0]["level"] == "health"
     assert (read_status(running, "dormant"), running.instances("dormant")) == ("stopped", {})
 
-    running.ok("delete", "dormant", "--yes")
+    running.ok("apps", "rm", "dormant", "--yes")
     kept = back_up(running, "dormant")
     running.ok("backups", "verify", kept)
     assert not list_leftovers(running, "dormant")
@@ -246,7 +248,7 @@ def test_settings_of_postgresql_travel_with_its_backup(running: NodeProcess) -> 
     assert str(96 << 10) in run_script(running, "tuned-copy", "df -k /dev/shm", "server").split()
 
     query(running, "tuned", "ALTER SYSTEM SET archive_mode=on")
-    upgraded = running.ok("resources", "update", "tuned", "--set", "version=16")
+    upgraded = running.ok("resources", "set", "tuned", "--set", "version=16")
     assert "archive_mode was not restored" in upgraded.out + upgraded.err
     assert read_settings("tuned") == expected
 
@@ -267,7 +269,7 @@ def test_settings_with_which_a_server_does_not_start_are_left_out(running: NodeP
 
 def test_restore_during_a_rollout_stops_both_revisions(running: NodeProcess, repositories: Path) -> None:
     def read_rollout() -> dict[str, Any]:
-        return dict(running.ok("--json", "rollout", "status", "duet").json)
+        return dict(running.ok("--json", "deployments", "rollouts", "show", "-a", "duet").json)
 
     files = {"compose.yaml": CANARY, "uploads/index.html": "hello"}
     running.ok("deploy", repository(repositories / "duet", **files).url, "--name", "duet")
@@ -290,7 +292,7 @@ def test_files_of_a_stopped_server_get_the_new_password(running: NodeProcess, ki
     name = f"stopped-{kind}"
     running.ok("resources", "create", kind, name)
     run_script(running, name, f"{client} 'CREATE TABLE notes AS SELECT 7 AS n'", "server")
-    running.ok("stop", name)
+    running.ok("apps", "stop", name)
     running.ok("backups", "restore", back_up(running, name), "--as", f"{name}-copy")
     assert run_script(running, f"{name}-copy", f"{client} 'SELECT n FROM notes'", "server") == "7"
 
@@ -299,7 +301,7 @@ def test_newer_migration_runs_only_on_request(running: NodeProcess, repositories
     running.ok("deploy", repository(repositories / "evolving", compose_DOT_yaml=MIGRATED).url, "--name", "evolving")
     backup = back_up(running, "evolving")
     running.ok("deploy", "evolving", "--set", "migrate.command=touch /data/second")
-    running.ok("stop", "evolving")
+    running.ok("apps", "stop", "evolving")
     (note,) = running.ok("--json", "backups", "restore", backup, "--yes").json["notes"]
     assert run_script(running, "evolving", "ls /data") == "first"
     repeat, go_back = re.findall("`iarnet (.*?)`", note)
@@ -320,10 +322,10 @@ def test_stopped_application_is_restored_on_a_peer(tmp_path: Path, docker_url: s
         files = worker("files", volumes="{data: /data}", placement="{provider: owner}", stop_grace_period="0s")
         node.ok("deploy", application(tmp_path / "subtenant", files).url, "--name", "subtenant")
         run_script(node, "subtenant", "echo first > /data/note")
-        node.ok("stop", "subtenant")
+        node.ok("apps", "stop", "subtenant")
         backup = back_up(node, "subtenant")
-        node.ok("start", "subtenant")
+        node.ok("apps", "start", "subtenant")
         run_script(node, "subtenant", "echo second > /data/note")
-        node.ok("stop", "subtenant")
+        node.ok("apps", "stop", "subtenant")
         assert node.ok("--json", "backups", "restore", backup, "--yes").json["previous_backup_id"]
         assert run_script(node, "subtenant", "cat /data/note") == "first"

@@ -22,7 +22,7 @@ touch /dev/shm/checks && mv "$at.new" "$at"
 
 def test_slow_database_is_not_restarted_until_its_limit(tmp_path: Path, docker_url: str) -> None:
     def run(*command: str) -> str:
-        return node.ok("exec", "busy", "server", "--", *command).out
+        return node.ok("exec", "-a", "busy", "server", "--", *command).out
 
     read_start = ("psql", "-U", "app", "-Atc", "SELECT pg_postmaster_start_time()")
     with run_node(tmp_path, docker_url) as node:
@@ -32,6 +32,6 @@ def test_slow_database_is_not_restarted_until_its_limit(tmp_path: Path, docker_u
         until(lambda: len(run("cat", "/dev/shm/checks")) > 7, "six checks in a row time out", 200)
         assert run(*read_start) == started
 
-        node.ok("resources", "update", "busy", "--set", "restart_after=1s")
+        node.ok("resources", "set", "busy", "--set", "restart_after=1s")
         run("sh", "-ec", _INSTALL, _CHECK)
-        until(lambda: "health check failed" in node.ok("events", "busy").out, "it is restarted", 200)
+        until(lambda: "health check failed" in node.ok("apps", "events", "busy").out, "it is restarted", 200)

@@ -66,12 +66,12 @@ def test_image_volumes_survive_until_data_is_deleted(
     source.replace("iarnet.yaml", "MODE: a", "MODE: b").commit()
     running.ok("deploy", app)
     expect_starts("a.b")
-    running.ok("stop", app)
-    running.ok("start", app)
+    running.ok("apps", "stop", app)
+    running.ok("apps", "start", app)
     expect_starts("a.b.b")
     running.ok("rollback", app)
     expect_starts("a.b.b.a")
-    running.ok("restart", app)
+    running.ok("apps", "restart", app)
     expect_starts("a.b.b.a.a")
     before = set(running.instances(app).values())
     for id in before:
@@ -80,7 +80,7 @@ def test_image_volumes_survive_until_data_is_deleted(
     until(lambda: running.api("GET", f"/api/v1/apps/{app}").json()["status"] == "running", "healing has ended")
     expect_starts("a.b.b.a.aa")
 
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
     assert list_engine_objects(docker_url, app) == []
 
 
@@ -112,14 +112,15 @@ def test_lists_volumes_and_deletes_only_unneeded_ones(
     assert refuse("data") == "InvalidInput"
     running.ok("volumes", "rm", f"{app}/old/data", "--yes")
 
-    running.ok("stop", app)
+    running.ok("apps", "stop", app)
     assert list_states() == {"db": "idle"}
     assert refuse(f"{app}/db/data") == "Conflict"
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
     assert list_states() == {"db": "orphaned"}
     running.ok("volumes", "rm", f"{app}/db/data", "--yes")
     assert list_engine_objects(docker_url, app) == []
-    assert running.ok("volumes", "ls", app).out.strip() == "No volumes."
+    assert f"{app}/" not in running.ok("volumes", "ls").out
+    assert "not found" in running.cli("volumes", "ls", app).err
 
 
 def test_application_waits_for_its_data_until_it_is_given_up(
@@ -131,7 +132,7 @@ def test_application_waits_for_its_data_until_it_is_given_up(
         def wait_for(status: str) -> None:
             until(lambda: node.api("GET", "/api/v1/apps/pinned").json()["status"] == status, f"it is {status}", 120)
 
-        node.ok("providers", "add", "box", f"tcp://127.0.0.1:{wire.port}", "--config-value", "insecure=true")
+        node.ok("providers", "create", "box", f"tcp://127.0.0.1:{wire.port}", "--config-value", "insecure=true")
         node.ok("deploy", source.url, "--name", "pinned")
         before = node.instances("pinned")
         wire.cut()
@@ -167,4 +168,4 @@ def test_image_that_drops_a_volume_needs_confirmation(running: NodeProcess, repo
 
     running.ok("deploy", app, "--orphan-volumes")
     running.ok("deploy", app, "--set", "built.env.MODE=b", "--set", "pulled.env.MODE=b")
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")

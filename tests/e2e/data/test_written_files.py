@@ -56,7 +56,7 @@ def list_saved(node: NodeProcess, app: str) -> Any:
 
 
 def run_script(node: NodeProcess, app: str, script: str) -> str:
-    return node.ok("exec", app, "main", "--", "sh", "-c", script).out.strip()
+    return node.ok("exec", "-a", app, "main", "--", "sh", "-c", script).out.strip()
 
 
 def change_store(node: NodeProcess, statement: str) -> None:
@@ -73,7 +73,7 @@ def test_uploads_survive_a_deployment(node: NodeProcess, repositories: Path) -> 
         return httpx.post(node.address(app), files={"scan": (name, b"scan")}, trust_env=False, timeout=30).json()
 
     node.ok("deploy", source.url, "--name", app)
-    assert "outside its volumes" not in node.ok("restart", app).out
+    assert "outside its volumes" not in node.ok("apps", "restart", app).out
     upload("first")
     source.write("README", "x").commit()
     assert "outside its volumes, in /app/uploads (" in node.ok("plan", app).out
@@ -86,7 +86,7 @@ def test_uploads_survive_a_deployment(node: NodeProcess, repositories: Path) -> 
     assert upload("first") == ["committed", "first", "later", "second.log", "third"]
     node.ok("rollback", app, "--revision", "r1")
     assert upload("first") == ["committed", "first", "second.log", "third"]
-    node.ok("delete", app, "--yes", "--delete-data")
+    node.ok("apps", "rm", app, "--yes", "--delete-data")
     assert list_saved(node, app) == []
 
 
@@ -106,11 +106,11 @@ def test_last_writes_of_all_replicas_are_saved(node: NodeProcess, repositories: 
     source = application(repositories / "late", worker("main", WRITE_ON_EXIT, replicas="3"))
     node.ok("deploy", source.url, "--name", app)
     hosts = sorted(id[:12] for id in node.instances(app).values())
-    run_printed(node, node.ok("scale", app, "main=2").out)
+    run_printed(node, node.ok("scale", "-a", app, "main=2").out)
     assert run_script(node, app, "cat /srv/out/*").split() == hosts
-    node.ok("scale", app, "main=1")
+    node.ok("scale", "-a", app, "main=1")
     run_script(node, app, "mkdir -p /home; echo note > /home/note")
-    run_printed(node, node.ok("delete", app, "--yes").out, "volumes files download")
+    run_printed(node, node.ok("apps", "rm", app, "--yes").out, "volumes files download")
     with tarfile.open(next(node.directory.glob(f"{app}-*.tar"))) as archive:
         assert archive.getnames() == ["home", "home/note"]
 
@@ -122,20 +122,20 @@ def test_large_files_need_confirmation_and_stay_in_the_container(
     source = application(repositories / "large", worker("main", volumes="{store: /store}"))
     node.ok("deploy", source.url, "--name", app)
     run_script(node, app, "mkdir '/my scans' && truncate -s 2M '/my scans/a'")
-    before, refused = node.instances(app), node.cli("stop", app)
+    before, refused = node.instances(app), node.cli("apps", "stop", app)
     assert "ConfirmationRequired" in refused.err
     assert (node.instances(app), node.api("GET", f"/api/v1/apps/{app}").json()["status"]) == (before, "running")
-    assert "stopped container is kept" in run_printed(node, refused.err, "stop")
-    node.ok("start", app)
+    assert "stopped container is kept" in run_printed(node, refused.err, "apps stop")
+    node.ok("apps", "start", app)
     assert node.instances(app).keys() == before.keys()
-    node.ok("reconcile")
+    node.ok("node", "reconcile")
     run_script(node, app, "mkdir '/my scans' && truncate -s 2M '/my scans/b'")
-    run_printed(node, run_printed(node, node.cli("env", "set", app, "MODE=b").err, "retry"))
+    run_printed(node, run_printed(node, node.cli("env", "set", "-a", app, "MODE=b").err, "retry"))
     assert run_script(node, app, "echo $MODE $(cat '/my scans/'* | wc -c)") == f"b {4 << 20}"
     before_removal = list_saved(node, app)
-    node.ok("volumes", "files", "rm", app, before_removal[0]["id"], "--yes")
+    node.ok("volumes", "files", "rm", "-a", app, before_removal[0]["id"], "--yes")
     assert sum(saved["id"] in each for saved in before_removal for each in list_engine_objects(docker_url, app)) == 1
-    node.ok("delete", app, "--yes", "--delete-data")
+    node.ok("apps", "rm", app, "--yes", "--delete-data")
     assert (list_engine_objects(docker_url, app), list_saved(node, app)) == ([], [])
 
 
@@ -147,13 +147,13 @@ def test_automatic_change_keeps_the_container_until_it_expires(
     run_script(node, app, "mkdir -p /home; truncate -s 2M /home/a")
     # As after a stop during which the provider was unreachable.
     change_store(node, f"UPDATE apps SET status = 'stopped' WHERE name = '{app}'")
-    node.ok("reconcile")
+    node.ok("node", "reconcile")
     until(lambda: not node.instances(app), "the node has stopped the application")
-    node.ok("prune")
+    node.ok("node", "prune")
     assert [each["storage"] for each in list_saved(node, app)] == ["container"]
     times = "'$.saved_at', '2020-01-01T00:00:00Z', '$.expires_at', '2020-01-08T00:00:00Z'"
     change_store(node, f"UPDATE saved_files SET record = json_set(record, {times})")
-    assert "saved-files" in node.ok("prune").out
+    assert "saved-files" in node.ok("node", "prune").out
     assert list_saved(node, app) == []
     until(lambda: not list_engine_objects(docker_url, app), "nothing is left")
 
@@ -164,7 +164,7 @@ def test_failure_to_save_keeps_the_container(node: NodeProcess, repositories: Pa
     run_script(node, app, "mkdir -p /home; echo note > /home/note")
     change_store(node, "ALTER TABLE saved_file_chunks RENAME TO unavailable")
     try:
-        result = node.ok("restart", app).out
+        result = node.ok("apps", "restart", app).out
     finally:
         change_store(node, "ALTER TABLE unavailable RENAME TO saved_file_chunks")
     assert "Saving them failed" in result
@@ -185,7 +185,7 @@ def test_reconciliation_saves_the_files_of_an_orphan(node: NodeProcess, reposito
             labels=labels,
             network_mode="none",
         )
-    node.ok("reconcile")
+    node.ok("node", "reconcile")
     assert [(each["instance"], each["directories"]) for each in list_saved(node, app)] == [(name, ["/home"])]
 
 

@@ -90,7 +90,10 @@ def test_node_behind_nat_deploys_to_the_others(nodes: Nodes, tmp_path: Path) -> 
     assert nodes.list_running("outbound") == [["web"], ["back"], ["client"]]
     assert controller.get(controller.address("outbound", "web")).text == "ok\n"
     for client, target in (("client", "web"), ("client", "back"), ("web", "back"), ("back", "web")):
-        assert controller.ok("exec", "outbound", client, "--", "wget", "-qO-", f"http://{target}:8080").out == "ok\n"
+        assert (
+            controller.ok("exec", "-a", "outbound", client, "--", "wget", "-qO-", f"http://{target}:8080").out
+            == "ok\n"
+        )
     delete(nodes, "outbound", controller)
 
 
@@ -104,7 +107,7 @@ def test_killed_host_moves_stateless_components_and_stateful_ones_wait(nodes: No
     controller.ok("deploy", source.url, "--name", "failover")
     controller.ok("deploy", "failover", "--set=web.placement.provider=any", "--set=store.placement.provider=any")
     assert nodes.list_running("failover") == [[], ["store", "web"], []]
-    controller.ok("exec", "failover", "store", "--", "sh", "-c", "echo kept > /data/file")
+    controller.ok("exec", "-a", "failover", "store", "--", "sh", "-c", "echo kept > /data/file")
 
     victim.kill_host()
 
@@ -122,7 +125,7 @@ def test_killed_host_moves_stateless_components_and_stateful_ones_wait(nodes: No
 
     until(lambda: list_components(victim, "failover", stopped=True) == ["store"], "only store is left", 120)
     wait_for_status(controller, "failover", "running")
-    assert controller.ok("exec", "failover", "store", "--", "cat", "/data/file").out == "kept\n"
+    assert controller.ok("exec", "-a", "failover", "store", "--", "cat", "/data/file").out == "kept\n"
     assert list_survivors() == ["web"]
     delete(nodes, "failover")
 
@@ -206,7 +209,7 @@ def test_killing_either_side_of_a_deployment_leaves_no_orphan_or_duplicate(
     controller, owner, app = nodes.node1, nodes.node3, point.replace(".", "-")
     victim = controller if side == "controller" else owner
     source = application(tmp_path / app, server(placement="{provider: node3}", replicas="2", **STOP_AT_ONCE))
-    controller.ok("import", source.url, "--name", app)
+    controller.ok("apps", "import", source.url, "--name", app)
     (victim.directory / "faults" / point).touch()
 
     controller.cli("deploy", app, "--detach")
@@ -256,7 +259,7 @@ def delete(nodes: Nodes, app: str, controller: ClusterNode | None = None) -> Non
     """Delete an application, and check that no engine has anything left of it."""
 
     def try_delete() -> bool:
-        done = (controller or nodes.node1).cli("delete", app, "--yes", "--delete-data")
+        done = (controller or nodes.node1).cli("apps", "rm", app, "--yes", "--delete-data")
         # The loss and the return of a provider each start a change, which may follow the deployment that they hit.
         assert done.code == 0 or "[ChangeInProgress]" in done.err, done.err
         return done.code == 0
@@ -269,7 +272,7 @@ def wait_for_status(controller: ClusterNode, app: str, status: str) -> None:
     try:
         until(lambda: controller.api("GET", f"/api/v1/apps/{app}").json()["status"] == status, status, 120)
     except AssertionError as error:
-        reports = (controller.cli(command, app).out for command in ("status", "events"))
+        reports = (controller.cli("apps", command, app).out for command in ("show", "events"))
         raise AssertionError("\n".join([str(error), *reports])) from None
 
 

@@ -39,8 +39,8 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
             (node.directory / "faults").mkdir(parents=True)
             node.extra["IARNET_FAULTS"] = str(node.directory / "faults")
         start_nodes(*created)
-        created.node1.ok("network", "init")
-        admin_token = created.node1.ok("--json", "network", "token", "--admin").json["token"]
+        created.node1.ok("network", "create")
+        admin_token = created.node1.ok("--json", "network", "tokens", "create", "--admin").json["token"]
         created.node2.ok("network", "join", admin_token, "--timeout", "60s")
         created.node3.ok("network", "join", created.node1.create_token(), "--timeout", "60s")
         wait_for_convergence(*created)
@@ -70,17 +70,17 @@ def test_adoption_restores_healing_and_the_old_controller_yields(nodes: Nodes, t
     )
     old.api("PUT", "/api/v1/secrets/kept", {"value": "kept-value"}).raise_for_status()
     old.ok("deploy", source.url, "--name", app, "--secret=back.env.TOKEN=kept")
-    old.ok("exec", app, "store", "--", "sh", "-c", "echo kept > /data/file")
+    old.ok("exec", "-a", app, "store", "--", "sh", "-c", "echo kept > /data/file")
     url, survivors = old.address(app, "web"), list_ids(app, nodes.node2, nodes.node3)
     until(lambda: list_adoptable(adopter) == {app: False}, "the owners have the record")
-    assert "is running" in adopter.cli("adopt", app).err
+    assert "is running" in adopter.cli("apps", "adopt", app).err
 
     old.kill_host()
 
     until(lambda: list_adoptable(adopter) == {app: True}, "the controller is declared dead", 90)
     assert fetch(nodes.node3, url) == "ok\n"
-    assert "not an admin node" in nodes.node3.cli("adopt", app).err
-    assert adopter.ok("--json", "adopt", app).json["missing_secrets"] == []
+    assert "not an admin node" in nodes.node3.cli("apps", "adopt", app).err
+    assert adopter.ok("--json", "apps", "adopt", app).json["missing_secrets"] == []
     wait_for_status(adopter, app, "degraded")
     assert "store waits" in adopter.cli("status", app).out
     assert list_ids(app, nodes.node2, nodes.node3) == survivors
@@ -90,7 +90,7 @@ def test_adoption_restores_healing_and_the_old_controller_yields(nodes: Nodes, t
         node.engine.docker("rm", "--force", *list_ids(app, node))
         until(lambda node=node: len(list_ids(app, node)) == 1, f"the instance on {node.name} is recreated", 90)
         wait_for_status(adopter, app, "degraded")
-    assert adopter.ok("exec", app, "back", "--", "sh", "-c", "echo $TOKEN").out == "kept-value\n"
+    assert adopter.ok("exec", "-a", app, "back", "--", "sh", "-c", "echo $TOKEN").out == "kept-value\n"
     until(lambda: call(adopter, app, "web", "back") == "ok\n", "web reaches back")
 
     old.restart_host()
@@ -99,12 +99,12 @@ def test_adoption_restores_healing_and_the_old_controller_yields(nodes: Nodes, t
     assert "adopted by node node2" in old.cli("deploy", source.url, "--name", app).err
     wait_for_status(adopter, app, "running")
     until(lambda: call(adopter, app, "back", "store") == "ok\n", "back reaches store", 60)
-    old.ok("reconcile", "--remove-volumes", "--yes")
-    assert adopter.ok("exec", app, "store", "--", "cat", "/data/file").out == "kept\n"
+    old.ok("node", "reconcile", "--remove-volumes", "--yes")
+    assert adopter.ok("exec", "-a", app, "store", "--", "cat", "/data/file").out == "kept\n"
 
     unchanged = list_ids(app, nodes.node1, nodes.node3)
     adopter.ok("deploy", app, "--set=web.env.RELEASE=2")
-    assert adopter.ok("exec", app, "web", "--", "sh", "-c", "echo $RELEASE").out == "2\n"
+    assert adopter.ok("exec", "-a", app, "web", "--", "sh", "-c", "echo $RELEASE").out == "2\n"
     assert list_ids(app, nodes.node1, nodes.node3) == unchanged
     assert nodes.list_running(app) == [["store"], ["web"], ["back"]]
     delete(nodes, app, adopter)
@@ -130,10 +130,10 @@ def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Node
     wait_for_status(old, app, "degraded")
     old.ok("deploy", app, "--set=web.env.SIDE=old")
     shutil.rmtree(tmp_path / app)
-    adopter.cli("adopt", app)
+    adopter.cli("apps", "adopt", app)
     adopter.kill()
     start_nodes(adopter)
-    adopter.ok("adopt", app)
+    adopter.ok("apps", "adopt", app)
     until(lambda: "web" in list_components(nodes.node2, app) + list_components(nodes.node3, app), "web moves", 90)
 
     for node in nodes:
@@ -166,7 +166,7 @@ def test_control_moves_back_to_the_origin_without_recreating_instances(nodes: No
     for old, new in ((origin, other), (other, origin)):
         old.down()
         until(lambda new=new: list_adoptable(new) == {app: True}, f"{old.name} has left")
-        new.ok("adopt", app)
+        new.ok("apps", "adopt", app)
         start_nodes(old)
         until(lambda old=old, new=new: f"adopted by node {new.name}" in old.cli("status", app).err, "it yields")
         until(lambda new=new: call(new, app, "web", "store") == "ok\n", "web reaches store")
@@ -199,4 +199,6 @@ def list_adoptable(node: ClusterNode) -> dict[str, bool]:
 
 
 def call(controller: ClusterNode, app: str, client: str, target: str) -> str:
-    return controller.cli("exec", app, client, "--", "timeout", "3", "wget", "-qO-", f"http://{target}:8080").out
+    return controller.cli(
+        "exec", "-a", app, client, "--", "timeout", "3", "wget", "-qO-", f"http://{target}:8080"
+    ).out

@@ -40,11 +40,11 @@ def nodes(tmp_path: Path, docker_url: str) -> Iterator[tuple[ClusterNode, ...]]:
 @pytest.mark.timeout(600)
 def test_new_leader_starts_the_work_of_two_members_in_order(nodes: tuple[ClusterNode, ...], tmp_path: Path) -> None:
     founder, owner, borrower = nodes
-    founder.ok("groups", "create", "lab", "--max-members", "3")
+    founder.ok("network", "groups", "create", "lab", "--max-members", "3")
     for node in (borrower, owner):
-        founder.ok("groups", "invite", "lab", node.name)
-        assert "invited by node1" in node.ok("groups").out
-        node.ok("groups", "join", "lab")
+        founder.ok("network", "groups", "invite", "lab", node.name)
+        assert "invited by node1" in node.ok("network", "groups").out
+        node.ok("network", "groups", "join", "lab")
     wait_for_leader(nodes, "node1", term=1)
     until(lambda: borrower.api("GET", "/api/v1/providers/node2").is_success, "node3 sees the engine", 90)
 
@@ -62,7 +62,7 @@ def test_new_leader_starts_the_work_of_two_members_in_order(nodes: tuple[Cluster
         founder.kill()
         wait_for_leader((owner, borrower), "node3", term=2)
         until(lambda: list_queue(owner) == list_queue(borrower) == expected[:2], "the queue is sent again", 90)
-        assert expected[0] in owner.ok("groups", "show", "lab").out
+        assert expected[0] in owner.ok("network", "groups", "show", "lab").out
         release_tasks(owner)
         assert [wait_for_end(node, id)["error"] for (node, _), id in zip(plan, ids, strict=True)] == [None] * 5
         until(lambda: len(list_started(read_events())) == 6, "the engine has reported all starts")
@@ -74,10 +74,10 @@ def test_new_leader_starts_the_work_of_two_members_in_order(nodes: tuple[Cluster
     half = {"resources": {"cpu_millis": 100, "memory_bytes": 16 * MIB}}
     (id,) = submit(borrower, describe_waiting_task(retries=1) | _IN_GROUP | half)
     options = ("--group", "lab", "--cpu", "0.1", "-m", "16Mi", "--timeout", "5m")
-    allocation_id = borrower.ok("--json", "allocations", "create", *options).json["allocation_id"]
+    allocation_id = borrower.ok("--json", "providers", "allocations", "create", *options).json["allocation_id"]
     allocation = f"/api/v1/allocations/{allocation_id}"
     wait_for_output(borrower, id, "ready")
-    owner.ok("groups", "leave", "lab", "--yes")
+    owner.ok("network", "groups", "leave", "lab", "--yes")
     until(lambda: get_task(borrower, id)["state"] == "queued", "the task is queued again", 120)
     assert get_task(borrower, id)["attempts"][0]["error"]["code"] == "GroupMemberLeft"
     until(lambda: borrower.api("GET", allocation).json()["status"] == "pending", "the allocation is queued again")
@@ -86,7 +86,7 @@ def test_new_leader_starts_the_work_of_two_members_in_order(nodes: tuple[Cluster
     queried = borrower.temporal("workflow", "query", "--type", "membership", *workflow).json["queryResult"]
     assert queried == [{"name": "lab", "members": ["node1", "node3"], "leader": "node3", "term": 2}]
 
-    borrower.ok("groups", "leave", "lab", "--yes")
+    borrower.ok("network", "groups", "leave", "lab", "--yes")
     assert get_task(borrower, id)["state"] == "stopped"
     assert borrower.api("GET", allocation).json()["status"] == "released"
     assert borrower.temporal("workflow", "result", *workflow).code == 0

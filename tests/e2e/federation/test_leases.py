@@ -37,7 +37,7 @@ class Nodes:
     faults: Path
 
     def list_leases(self) -> list[Any]:
-        return list(self.owner.ok("--json", "leases", "ls").json["leases"])
+        return list(self.owner.ok("--json", "network", "leases", "ls").json["leases"])
 
     def wait_for_provider(self) -> None:
         def is_active() -> bool:
@@ -72,15 +72,17 @@ def test_owner_survives_a_kill_evicts_and_cleans_up_after_a_lost_controller(node
     (lease,) = nodes.list_leases()
     assert (lease["state"], lease["instances"], lease["origin_name"]) == ("active", [INSTANCE], controller.name)
 
-    owner.ok("reconcile")
+    owner.ok("node", "reconcile")
     assert nodes.list_leases()[0]["instances"] == owner.list_containers() == [INSTANCE]
 
-    assert "volumes are kept" in owner.ok("leases", "evict", lease["id"], "--yes").out
+    assert "volumes are kept" in owner.ok("network", "leases", "evict", lease["id"], "--yes").out
     assert owner.list_containers(stopped=True) == []
-    until(lambda: "evicted shop" in controller.ok("events", "shop").out, "the controller reports the eviction")
+    until(
+        lambda: "evicted shop" in controller.ok("apps", "events", "shop").out, "the controller reports the eviction"
+    )
     assert owner.list_containers(stopped=True) == []
 
-    owner.ok("leases", "readmit", lease["id"])
+    owner.ok("network", "leases", "readmit", lease["id"])
     until(lambda: controller.cli("deploy", "shop").code == 0, "the application is back")
     url = httpx.URL(controller.address("shop"))
     controller.kill()
@@ -94,8 +96,8 @@ def test_owner_survives_a_kill_evicts_and_cleans_up_after_a_lost_controller(node
     assert (nodes.list_leases()[0]["state"], owner.list_containers(stopped=True)) == ("abandoned", [])
     until(lambda: f":{url.port} " not in owner.host.run("ss", "--listening", "--tcp", "--numeric"), "the port closes")
     assert owner.engine.docker("network", "ls", "--quiet", "--filter=label=iarnet.app").split() == []
-    assert "web/data" in owner.ok("leases").out
+    assert "web/data" in owner.ok("network", "leases").out
 
-    owner.ok("leases", "purge", lease["id"], "--yes")
+    owner.ok("network", "leases", "purge", lease["id"], "--yes")
     assert nodes.list_leases() == []
     assert owner.engine.docker("volume", "ls", "--quiet").split() == []

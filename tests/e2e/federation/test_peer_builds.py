@@ -36,7 +36,7 @@ class Nodes:
 
     def start_pair(self, borrower: dict[str, str], owner: dict[str, str]) -> tuple[NodeProcess, NodeProcess]:
         first = self._start("borrower", "none", borrower)
-        token = first.ok("--json", "network", "init").json["token"]
+        token = first.ok("--json", "network", "create").json["token"]
         shared = {"IARNET_NETWORK__JOIN_TOKEN": token, "IARNET_SHARING__IMAGES": IMAGE}
         second = self._start("owner", self.docker_url, shared | owner)
         until(lambda: find_state(first, second).get("status") == "active", "the owner's provider is active")
@@ -80,11 +80,13 @@ def find_state(borrower: NodeProcess, owner: NodeProcess) -> dict[str, Any]:
 def test_builds_and_runs_on_a_peer_that_opts_in_and_is_trusted(nodes: Nodes, tmp_path: Path) -> None:
     borrower, owner = nodes.start_pair({}, {})
     app = f"built-afar-{borrower.name}"
-    borrower.ok("import", repository(tmp_path / "source", Dockerfile=DOCKERFILE, version=app).url, "--name", app)
-    borrower.ok("network", "trust", owner.name)
+    borrower.ok(
+        "apps", "import", repository(tmp_path / "source", Dockerfile=DOCKERFILE, version=app).url, "--name", app
+    )
+    borrower.ok("network", "trust", "add", owner.name)
     assert "sharing.builds" in borrower.cli("plan", app).err
 
-    borrower.ok("network", "trust", "--remove", owner.name)
+    borrower.ok("network", "trust", "rm", owner.name)
     owner.kill()
     owner.extra["IARNET_SHARING__BUILDS"] = "true"
     owner.up()
@@ -96,13 +98,13 @@ def test_builds_and_runs_on_a_peer_that_opts_in_and_is_trusted(nodes: Nodes, tmp
     until(offers_builds, "the owner advertises builds")
     assert "iarnet network trust" in borrower.cli("plan", app).err
 
-    borrower.ok("network", "trust", owner.name)
+    borrower.ok("network", "trust", "add", owner.name)
     borrower.ok("deploy", app)
-    assert borrower.ok("exec", app, "web", "cat", "/version").out == app
-    log = borrower.ok("logs", app, "web", "--build").out
+    assert borrower.ok("exec", "-a", app, "web", "cat", "/version").out == app
+    log = borrower.ok("logs", app, "-c", "web", "--build").out
     assert (f"Building on provider {owner.name}" in log, f"step saw {app}" in log) == (True, True), log
     assert [tag.partition("/")[0] for tag in nodes.list_tags(app)] == ["borrowed.iarnet.invalid"]
-    borrower.ok("delete", app, "--yes")
+    borrower.ok("apps", "rm", app, "--yes")
     assert nodes.list_tags(app) == []
 
 
@@ -116,12 +118,12 @@ def test_image_from_a_peer_reaches_a_cluster(nodes: Nodes, tmp_path: Path, kube:
     borrower, owner = nodes.start_pair(cluster, builder)
     app, owned = f"pushed-afar-{borrower.name}", f"--selector={OWNER_LABEL}={borrower.owner}"
     kube.delete_later("namespace", owned)
-    borrower.ok("network", "trust", owner.name)
+    borrower.ok("network", "trust", "add", owner.name)
     source = repository(tmp_path / "source", Dockerfile=DOCKERFILE, version=app)
     borrower.ok("deploy", source.url, "--name", app, "--set", f"web.placement.provider={LOCAL_CLUSTER_ID}")
     [pod] = kube.get("pods", "--all-namespaces", owned)["items"]
     assert pod["spec"]["containers"][0]["image"].startswith(f"{kube.registry}/iarnet-{app}@sha256:")
-    assert borrower.ok("exec", app, "web", "cat", "/version").out == app
+    assert borrower.ok("exec", "-a", app, "web", "cat", "/version").out == app
     assert len(nodes.list_tags(app)) == 1
-    borrower.ok("delete", app, "--yes")
+    borrower.ok("apps", "rm", app, "--yes")
     assert nodes.list_tags(app) == []

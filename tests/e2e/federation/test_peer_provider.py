@@ -63,7 +63,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
             return node
 
         controller = start("none")
-        token = controller.ok("--json", "network", "init").json["token"]
+        token = controller.ok("--json", "network", "create").json["token"]
         lender = start(docker_url, IARNET_NETWORK__JOIN_TOKEN=token, IARNET_SHARING__IMAGES=IMAGE)
         made = Pair(controller, lender, stack.enter_context(sweeping_client(docker_url, lender.name)), docker_url)
         made.wait_for_status("active")
@@ -83,9 +83,9 @@ def test_application_runs_on_a_peer(pair: Pair, repositories: Path) -> None:
     assert pair.lender.name in controller.ok("status", app).out
     assert pair.lender.api("GET", "/api/v1/apps").json()["apps"] == []
     assert httpx.get(controller.address(app)).text == "ok\n"
-    until(lambda: "ok" in controller.ok("logs", app, "greeter").out, "the components reach each other by name")
-    assert controller.ok("exec", app, "web", "--", "cat", "/tmp/pages/index.html").out == "ok\n"
-    assert controller.cli("exec", app, "web", "--", "sh", "-c", "exit 7").code == 7
+    until(lambda: "ok" in controller.ok("logs", app, "-c", "greeter").out, "the components reach each other by name")
+    assert controller.ok("exec", "-a", app, "web", "--", "cat", "/tmp/pages/index.html").out == "ok\n"
+    assert controller.cli("exec", "-a", app, "web", "--", "sh", "-c", "exit 7").code == 7
 
     before = controller.instances(app)
     controller.ok("deploy", app)
@@ -97,7 +97,7 @@ def test_application_runs_on_a_peer(pair: Pair, repositories: Path) -> None:
     pair.wait_until_healed(f"iarnet-{app}-greeter-r1-0")
     assert controller.instances(app) == before
 
-    until(lambda: controller.cli("delete", app, "--yes").code == 0, "it is deleted after the healing")
+    until(lambda: controller.cli("apps", "rm", app, "--yes").code == 0, "it is deleted after the healing")
     assert list_engine_objects(pair.docker_url, app) == []
     until(lambda: pair.get_state()["is_advertised"], "the provider loses its monitor")
     describe = ("workflow", "describe", "--workflow-id", f"provider.{pair.lender.name}", "--output", "json")
@@ -113,11 +113,11 @@ def test_secrets_go_only_to_a_trusted_peer(pair: Pair, repositories: Path) -> No
     assert (refused.code != 0, "trust" in refused.out + refused.err) == (True, True), refused
     assert find_container(pair.engine, f"iarnet-{app}-one-r1-0") == ""
 
-    controller.ok("network", "trust", pair.lender.name)
+    controller.ok("network", "trust", "add", pair.lender.name)
     controller.ok(*deploy)
-    assert controller.ok("exec", app, "one", "--", "sh", "-c", "echo $TOKEN").out == "only-for-friends\n"
+    assert controller.ok("exec", "-a", app, "one", "--", "sh", "-c", "echo $TOKEN").out == "only-for-friends\n"
     assert "only-for-friends" not in controller.log.read_text() + pair.lender.log.read_text()
-    controller.ok("delete", app, "--yes")
+    controller.ok("apps", "rm", app, "--yes")
 
 
 def test_provider_of_a_dead_peer_is_unreachable_until_it_returns(pair: Pair, repositories: Path) -> None:
@@ -129,11 +129,11 @@ def test_provider_of_a_dead_peer_is_unreachable_until_it_returns(pair: Pair, rep
     # The monitor's own check would report a refused connection instead.
     until(lambda: "is dead" in pair.get_state()["health"]["problem"], "gossip has declared the peer dead")
     assert pair.get_state()["status"] == "unreachable"
-    assert controller.cli("exec", app, "one", "--", "true").code != 0
+    assert controller.cli("exec", "-a", app, "one", "--", "true").code != 0
 
     pair.lender.up()
     pair.wait_for_status("active")
-    until(lambda: controller.cli("exec", app, "one", "--", "true").code == 0, "the instance is reachable again")
+    until(lambda: controller.cli("exec", "-a", app, "one", "--", "true").code == 0, "the instance is reachable again")
     assert controller.instances(app) == before
-    until(lambda: controller.cli("delete", app, "--yes").code == 0, "it is deleted")
+    until(lambda: controller.cli("apps", "rm", app, "--yes").code == 0, "it is deleted")
     assert list_engine_objects(pair.docker_url, app) == []

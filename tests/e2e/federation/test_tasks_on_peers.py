@@ -96,7 +96,7 @@ def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, 
         until(lambda: submitter.is_dead, "the submitter crashes before it has recorded the start", 120)
         start_nodes(submitter)
         wait_for_output(submitter, id, "ready")
-        assert TASK_APP in owner.ok("leases", "ls").out
+        assert TASK_APP in owner.ok("network", "leases", "ls").out
 
         owner.kill()
         until(lambda: "does not respond" in get_task(submitter, id)["message"], "the outage is reported", 90)
@@ -238,11 +238,11 @@ def test_owner_locks_a_borrower_out_and_evicts_its_tasks(nodes: Nodes) -> None:
     assert get_task(borrower, id)["state"] == "running"
 
     (lease,) = list_leases(owner)
-    owner.ok("leases", "evict", lease["id"], "--yes")
+    owner.ok("network", "leases", "evict", lease["id"], "--yes")
     assert wait_for_end(borrower, id)["state"] in ("failed", "lost")  # depending on whether it saw the exit
     (later,) = submit(borrower, describe_script("true", **_place("node1")))
     until(lambda: "evicted" in get_task(borrower, later)["message"], "the next task waits", 90)
-    owner.ok("leases", "readmit", lease["id"])
+    owner.ok("network", "leases", "readmit", lease["id"])
     assert wait_for_end(borrower, later)["state"] == "succeeded"
     wait_until_clean(nodes)
 

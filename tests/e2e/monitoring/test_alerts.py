@@ -59,7 +59,7 @@ def test_killed_component_produces_one_alert_and_one_resolution(
     with run_webhook() as behind, run_alertmanager(tmp_path, behind) as port:
         set_receiver(node, "manager", f"alertmanager://127.0.0.1:{port}")
         deploy(node, tmp_path, "alarmed")
-        node.ok("restart", "alarmed")
+        node.ok("apps", "restart", "alarmed")
         assert list_alerts(node, "alarmed") == [], "deployments are no outages"
 
         with sweeping_client(docker_url, "nobody") as engine:
@@ -116,7 +116,7 @@ def test_silenced_event_is_announced_when_the_silence_ends(
     assert "--for has no effect" in refused.err
     node.ok("alerts", "rules", "set", "changed", "--event", "change.succ*", "--description", "Read the notes.")
     assert "change.succ*" in node.ok("alerts", "rules", "ls").out
-    silence = json.loads(node.ok("--json", "alerts", "silences", "add", "1h", "--rule", "changed").out)
+    silence = json.loads(node.ok("--json", "alerts", "silences", "create", "--ttl", "1h", "--rule", "changed").out)
     assert silence["id"] in node.ok("alerts", "silences", "ls").out
     deploy(node, tmp_path, "muted")
     assert until(lambda: list_alerts(node, "muted"), "the alert fires")[0]["is_silenced"]
@@ -125,7 +125,7 @@ def test_silenced_event_is_announced_when_the_silence_ends(
     node.ok("alerts", "silences", "rm", silence["id"])
     until(lambda: webhook.list_titles("muted"), "the alert arrives")
     assert "muted" in node.ok("alerts", "ls").out
-    node.ok("delete", "muted", "--yes")
+    node.ok("apps", "rm", "muted", "--yes")
     until(lambda: len(webhook.list_titles("muted")) > 1, "the deletion resolves it")
     assert webhook.list_titles("muted") == ["[FIRING] muted: changed", "[RESOLVED] muted: changed"]
     node.ok("alerts", "rules", "disable", "changed")

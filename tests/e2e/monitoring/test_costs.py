@@ -65,7 +65,7 @@ def restart_after(node: NodeProcess, *points: str) -> list[int]:
 
 
 def list_rows(node: NodeProcess, by: str) -> list[Any]:
-    return list(node.ok("--json", "costs", "--by", by, "--since", "2020-01-01").json["rows"])
+    return list(node.ok("--json", "admin", "costs", "--by", by, "--since", "2020-01-01").json["rows"])
 
 
 def test_crashes_around_the_lease_of_a_task(node: NodeProcess) -> None:
@@ -97,14 +97,14 @@ def test_crashes_around_the_lease_of_an_application(node: NodeProcess, repositor
     until(lambda: node.api("GET", f"/api/v1/apps/{APP}").json()["status"] == "running", "it runs", 120)
 
     arm(node, *(points := ("container.removed", "remove_instance.done")))
-    until(lambda: node.cli("delete", APP, "--yes", "--detach").code == 0 or node.is_dead, "it is being deleted")
+    until(lambda: node.cli("apps", "rm", APP, "--yes", "--detach").code == 0 or node.is_dead, "it is being deleted")
     unreleased_ms, released_ms = restart_after(node, *points)
     until(lambda: node.api("GET", f"/api/v1/apps/{APP}").status_code == 404, "it is deleted", 120)
 
     assert get_cost(node, reserved_ms, unreleased_ms) == unreleased_ms - reserved_ms
     assert 0 < get_cost(node, unreleased_ms, released_ms) <= released_ms - unreleased_ms
     assert get_cost(node, released_ms, read_clock_ms()) == 0
-    exported = csv.DictReader(node.ok("costs", "export", "--since", "2020-01-01").out.splitlines())
+    exported = csv.DictReader(node.ok("admin", "costs", "export", "--since", "2020-01-01").out.splitlines())
     assert APP in [row["workload"] for row in exported]
 
 
@@ -116,20 +116,20 @@ def test_commands_of_advice_work(node: NodeProcess, repositories: Path) -> None:
 
     source = application(repositories / "roomy", worker("main", resources="{cpu: 1, memory: 512Mi}"))
     node.ok("deploy", source.url, "--name", "roomy")
-    assert node.ok("--json", "costs", "advice").json["apps_without_history"] == ["roomy"]
+    assert node.ok("--json", "admin", "costs", "advice").json["apps_without_history"] == ["roomy"]
     busy = Usage(cpu_millis=100, memory_bytes=8 * MIB, received_bytes_per_s=0)
     asyncio.run(add_history(busy))
     source.write("iarnet.yaml", "a later commit must not be deployed").commit()
 
-    (advice,) = node.ok("--json", "costs", "advice").json["advice"]
+    (advice,) = node.ok("--json", "admin", "costs", "advice").json["advice"]
     assert (advice["kind"], advice["suggested"]["memory_bytes"]) == ("oversized", 128 * MIB)
-    assert " ".join(advice["command"]) in node.ok("costs", "advice").out
+    assert " ".join(advice["command"]) in node.ok("admin", "costs", "advice").out
     node.ok(*advice["command"][1:])
     reserved = node.api("GET", "/api/v1/providers/local-docker").json()["reserved"]
     assert (reserved["cpu_millis"], reserved["memory_bytes"]) == (advice["suggested"]["cpu_millis"], 128 * MIB)
-    assert node.ok("--json", "costs", "advice").json["advice"] == []
+    assert node.ok("--json", "admin", "costs", "advice").json["advice"] == []
 
-    node.ok("stop", "roomy")
+    node.ok("apps", "stop", "roomy")
     stopped_ms = read_clock_ms()
     node.ok("status", "roomy")
     assert get_cost(node, stopped_ms, read_clock_ms()) == 0
@@ -137,7 +137,7 @@ def test_commands_of_advice_work(node: NodeProcess, repositories: Path) -> None:
 
 def test_borrower_keeps_the_records_of_its_owner(tmp_path: Path, docker_url: str) -> None:
     def list_records(node: NodeProcess) -> list[dict[str, Any]]:
-        records = node.ok("--json", "costs", "records", "--since", "2020-01-01").json["records"]
+        records = node.ok("--json", "admin", "costs", "records", "--since", "2020-01-01").json["records"]
         return [{key: each[key] for key in ("instance", "start", "end", "is_final", "usage")} for each in records]
 
     with create_cluster(tmp_path) as cluster:
@@ -151,7 +151,7 @@ def test_borrower_keeps_the_records_of_its_owner(tmp_path: Path, docker_url: str
 
         borrower.ok("tasks", "stop", id)
         wait_for_end(borrower, id)
-        until(lambda: not owner.ok("--json", "leases", "ls").json["leases"], "the lease has ended", 120)
+        until(lambda: not owner.ok("--json", "network", "leases", "ls").json["leases"], "the lease has ended", 120)
         assert all(each["is_final"] for each in list_records(owner))
         until(lambda: list_records(borrower) == list_records(owner), "both sides have the same records", 120)
         (lent,) = list_rows(owner, "lease")
@@ -165,4 +165,7 @@ def test_borrower_keeps_the_records_of_its_owner(tmp_path: Path, docker_url: str
         assert (borrowed["direction"], borrowed["peer_name"]) == ("borrowed", owner.name)
         assert (borrowed["project"], borrowed["owner_usage"]) == ("default", lent["usage"])
         assert min(Decimal(each["usage"]["cost"]) for each in (lent, borrowed)) > 0
-        assert owner.name in borrower.ok("costs", "--by", "peer").out + borrower.ok("costs", "records").out
+        assert (
+            owner.name
+            in borrower.ok("admin", "costs", "--by", "peer").out + borrower.ok("admin", "costs", "records").out
+        )

@@ -18,8 +18,9 @@ def test_debug_log_has_no_token_value_or_exec_traffic(tmp_path: Path, repositori
         command = [
             str(PROGRAMS / "iarnet"),
             "exec",
-            "-i",
+            "-a",
             "quiet",
+            "-i",
             "idle",
             "sh",
             "-c",

@@ -1,4 +1,4 @@
-"""Host monitoring, `iarnet top` and the node's log, on real nodes."""
+"""Host monitoring, `iarnet node top` and the node's log, on real nodes."""
 
 import json
 import os
@@ -72,7 +72,7 @@ def test_log_is_filtered_redacted_and_followed(node: NodeProcess) -> None:
 def test_top_redraws_in_a_terminal_and_restores_it(node: NodeProcess) -> None:
     terminal, child = pty.openpty()
     environment = node.environment | {"TERM": "xterm", "CI": "", "COLUMNS": "100", "LINES": "30"}
-    command = [str(PROGRAMS / "iarnet"), "top", "--interval", "1"]
+    command = [str(PROGRAMS / "iarnet"), "node", "top", "--interval", "1"]
     screen = bytearray()
 
     def count(text: bytes) -> int:
@@ -101,10 +101,10 @@ def test_running_task_shows_with_its_usage_and_reservation(tmp_path: Path, docke
             return any(task["usage"]["cpu_millis"] for task in node.api("GET", "/api/v1/usage/tasks").json()["tasks"])
 
         until(is_measured, "the task's CPU is measured", 180)
-        (workload,) = json.loads(node.ok("top", "--once", "--json").out)["workloads"]
+        (workload,) = json.loads(node.ok("node", "top", "--once", "--json").out)["workloads"]
         assert (workload["kind"], workload["task_id"]) == ("task", id)
         assert 0 < workload["usage"]["memory_bytes"] <= 32 * MIB
-        assert f"spin ({id})" in node.ok("top", "--once").out
+        assert f"spin ({id})" in node.ok("node", "top", "--once").out
         path = f"/api/v1/workloads?provider={workload['provider_id']}"
         (reservation,) = node.api("GET", path).json()["tasks"]
         assert (reservation["task_id"], reservation["resources"]["cpu_millis"]) == (id, 100)

@@ -78,7 +78,7 @@ def test_logs_outlive_deployments_and_stops(node: NodeProcess, repositories: Pat
     node.ok("deploy", source.url, "--name", app, "--set", "talker.env.WORD=one")
     between = datetime.now(UTC).isoformat()
     node.ok("deploy", app, "--set", "talker.env.WORD=two")
-    node.ok("stop", app)
+    node.ok("apps", "stop", app)
     old, new = "talker-r1-0 |", "talker-r2-0 |"
     assert sorted(read_log(node, app)) == [
         *(f"{old} goodbye one", f"{old} hello one", f"{new} goodbye two", f"{new} hello two")
@@ -87,7 +87,7 @@ def test_logs_outlive_deployments_and_stops(node: NodeProcess, repositories: Pat
     assert read_log(node, app, "--follow", "--since", "1h", "--search", "goodbye o") == [f"{old} goodbye one"]
     time, source_name, _ = node.ok("logs", app, "--tail", "1").out.split(" ", 2)
     assert (datetime.fromisoformat(time) > datetime.fromisoformat(between), source_name) == (True, "talker-r2-0")
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
 
 
 def test_logs_outlive_a_container_that_others_remove(
@@ -103,7 +103,7 @@ def test_logs_outlive_a_container_that_others_remove(
     engine.remove_container(container, force=True)
     until(lambda: len(read_log(node, app)) == 2, "its replacement writes a line")
     assert read_log(node, app)[0] == first
-    until(lambda: node.cli("delete", app, "--yes").code == 0, "healing releases the application's lock")
+    until(lambda: node.cli("apps", "rm", app, "--yes").code == 0, "healing releases the application's lock")
 
 
 def test_one_trace_spans_two_components(node: NodeProcess, repositories: Path, collector: Collector) -> None:
@@ -117,7 +117,7 @@ def test_one_trace_spans_two_components(node: NodeProcess, repositories: Path, c
     assert [read_attributes(span)["iarnet.instance"] for span in (outer, inner)] == [
         f"iarnet-{app}-{name}-r1-0" for name in ("web", "api")
     ]
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
 
 
 def test_availability_counts_requests_absence_and_downtime(node: NodeProcess, repositories: Path) -> None:
@@ -142,8 +142,8 @@ def test_availability_counts_requests_absence_and_downtime(node: NodeProcess, re
     assert after["worst_case_by_time"] < after["by_time"] == 1
     assert after["failed_requests"] == 3, "Envoy's counters are not added again"
 
-    node.cli("exec", app, "web", "--", "sh", "-c", "touch /tmp/broken; kill 1")
+    node.cli("exec", "-a", app, "web", "--", "sh", "-c", "touch /tmp/broken; kill 1")
     until(lambda: read()["down_s"], "the crash loop is downtime", 120)
-    assert re.search(rf"{app} +\d[\d.]*% .* 3 of \d+ *\n(?s:.*)period from", node.ok("availability", app).out)
+    assert re.search(rf"{app} +\d[\d.]*% .* 3 of \d+ *\n(?s:.*)period from", node.ok("apps", "availability", app).out)
     assert f'iarnet_availability_ratio{{app="{app}",by="time",window="30d"}} 0.' in node.api("GET", "/metrics").text
-    until(lambda: node.cli("delete", app, "--yes").code == 0, "healing releases the application's lock")
+    until(lambda: node.cli("apps", "rm", app, "--yes").code == 0, "healing releases the application's lock")

@@ -108,10 +108,10 @@ def test_prometheus_scrapes_the_node(
     run_promtool(programs, "check", "metrics", stdin=running.api("GET", "/metrics").text)
 
     # The commands of the guide.
-    running.ok("users", "add", "prometheus", "--no-password")
-    running.ok("roles", "grant", "viewer", "--user", "prometheus", "--all-projects")
-    options = ("--user", "prometheus", "--all-projects", "--expires-in", "366d")
-    (directory / "iarnet.token").write_text(running.ok("tokens", "create", "scraping", *options).out)
+    running.ok("admin", "users", "create", "prometheus", "--no-password")
+    running.ok("admin", "roles", "grant", "viewer", "--user", "prometheus", "--all-projects")
+    options = ("--user", "prometheus", "--all-projects", "--ttl", "366d")
+    (directory / "iarnet.token").write_text(running.ok("admin", "tokens", "create", "scraping", *options).out)
     config, address = directory / "prometheus.yml", find_free_address()
     run_promtool(programs, "check", "config", config)
     target = running.url.removeprefix("http://")

@@ -77,7 +77,7 @@ def test_a_deployment_is_one_trace(node: NodeProcess, collector: Collector, repo
     ]
     began = [span for span in spans.values() if span.parent_span_id not in spans]
     assert [(span.name, span.parent_span_id) for span in began] == [(request, b"")]
-    events = node.ok("--json", "events", "traced").out.splitlines()
+    events = node.ok("--json", "apps", "events", "traced").out.splitlines()
     assert {e["kind"] for e in map(json.loads, events) if e["data"].get("trace") == trace} == {
         "change.started",
         "change.succeeded",

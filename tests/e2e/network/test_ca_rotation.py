@@ -52,8 +52,8 @@ def test_shop_serves_while_the_ca_is_rotated_and_an_offline_node_catches_up(
     nodes: list[ClusterNode], tmp_path: Path
 ) -> None:
     first, second, offline = nodes
-    created = first.ok("--json", "network", "init").json
-    second.ok("network", "join", first.ok("network", "token", "--admin").out.strip(), "--timeout", "60s")
+    created = first.ok("--json", "network", "create").json
+    second.ok("network", "join", first.ok("network", "tokens", "create", "--admin").out.strip(), "--timeout", "60s")
     offline.ok("network", "join", created["token"], "--timeout", "60s")
     wait_for_convergence(*nodes)
     until(lambda: len(first.api("GET", "/api/v1/providers").json()["discovered"]) == 2, "the providers are known")
@@ -71,7 +71,7 @@ def test_shop_serves_while_the_ca_is_rotated_and_an_offline_node_catches_up(
         assert (bool(refused.returncode), "ConfirmationRequired" in refused.stderr) == (True, True), refused
         rotated = rotate(first, created["recovery_key"], "--keep", "node2")
         assert rotated.returncode == 0, rotated
-        assert "pending on: node3" in first.ok("network", "status").out
+        assert "pending on: node3" in first.ok("network", "show").out
         assert not any(is_admitted(thief, node) for node in (first, second))
 
         start_nodes(offline)
@@ -83,7 +83,7 @@ def test_shop_serves_while_the_ca_is_rotated_and_an_offline_node_catches_up(
         assert all(is_admitted(successor, node) for node in nodes)
         until(lambda: not any(can_read_record(thief, node) for node in (second, offline)), "new records arrive", 120)
         assert can_read_record(successor, offline)
-        until(lambda: first.cli("exec", "shop", "worker", "--", "true").code == 0, "node3 takes calls", 120)
+        until(lambda: first.cli("exec", "-a", "shop", "worker", "--", "true").code == 0, "node3 takes calls", 120)
 
     assert set(statuses) == {200}
     assert set(second.engine.docker("ps", "--quiet").split()) >= containers

@@ -40,14 +40,14 @@ def test_deployment_through_a_relay_survives_restarts(tmp_path: Path) -> None:
         until(lambda: find_provider(controller, owner).get("status") == "active", "the owner's provider is known")
 
         def run_command() -> str:
-            return controller.cli("exec", "relayed", "web", "echo", "hello").out
+            return controller.cli("exec", "-a", "relayed", "web", "echo", "hello").out
 
         controller.ok("deploy", repository(tmp_path / "relayed", iarnet_DOT_yaml=APP).url)
         assert (owner.list_containers(), controller.list_containers()) == ([INSTANCE], [])
         container = owner.engine.docker("ps", "--quiet", "--filter=label=iarnet.app")
         assert "started" in controller.ok("logs", "relayed").out
         assert run_command() == "hello\n"
-        assert controller.cli("exec", "relayed", "web", "sh", "-c", "exit 7").code == 7
+        assert controller.cli("exec", "-a", "relayed", "web", "sh", "-c", "exit 7").code == 7
 
         for node in (relay, owner, controller):
             node.kill()
@@ -56,7 +56,7 @@ def test_deployment_through_a_relay_survives_restarts(tmp_path: Path) -> None:
         assert owner.engine.docker("ps", "--quiet", "--filter=label=iarnet.app") == container
 
         until(lambda: find_provider(controller, owner).get("status") == "active", "the owner's provider is active")
-        controller.ok("delete", "relayed", "--yes")
+        controller.ok("apps", "rm", "relayed", "--yes")
         assert owner.list_containers(stopped=True) == []
         for node in (relay, owner, controller):
             assert [line for line in node.log.read_text().splitlines() if '"level": "error"' in line] == []

@@ -97,8 +97,8 @@ def test_members_find_each_other_but_trust_no_other_discovered_node(cluster: Clu
     admin, member, foreigner = cluster.add_node(), cluster.add_node(), cluster.add_node()
     stranger = cluster.add_node(IARNET_PEER_LISTEN_ADDR=f"0.0.0.0:{PEER_PORT}")
     start_nodes(admin, member, foreigner)
-    foreigner.ok("network", "init")
-    member.ok("network", "join", admin.ok("--json", "network", "init").json["token"], "--timeout", "60s")
+    foreigner.ok("network", "create")
+    member.ok("network", "join", admin.ok("--json", "network", "create").json["token"], "--timeout", "60s")
 
     # Both members move to another port, so only Consul knows where they are.
     for node in (admin, member):

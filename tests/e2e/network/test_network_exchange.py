@@ -80,7 +80,7 @@ def test_nodes_list_each_other_and_their_providers(nodes: list[ConfiguredNode]) 
     for node in nodes:
         until(partial(lists_the_others, node), f"{node.name} lists the others")
         assert node.peer_address not in node.list_nodes()
-    assert "iarnet network init" in nodes[0].api("GET", "/peer/nodes").json()["hint"]
+    assert "iarnet network create" in nodes[0].api("GET", "/peer/nodes").json()["hint"]
     until(lambda: nodes[1].name in nodes[0].ok("providers").out, "the Gossip workflow records the providers")
 
 

@@ -59,7 +59,7 @@ def members(cluster: Cluster) -> Iterator[Members]:
     """Create a network. One node joins by command, and the one behind NAT with only a token in its environment."""
     admin, public = cluster.add_node(), cluster.add_node()
     start_nodes(admin, public)
-    token = admin.ok("--json", "network", "init").json["token"]
+    token = admin.ok("--json", "network", "create").json["token"]
     natted = cluster.add_node(cluster.internet.add_host_behind_nat(), IARNET_NETWORK__JOIN_TOKEN=admin.create_token())
     natted.start()
     public.ok("network", "join", token, "--timeout", "60s")
@@ -168,7 +168,7 @@ def test_tables_converge_after_partitions(members: Members) -> None:
 def test_restarted_node_finds_the_network_without_its_inviter(cluster: Cluster) -> None:
     admin, early, late = cluster.add_node(), cluster.add_node(IARNET_PEER_LISTEN_ADDR="none"), cluster.add_node()
     start_nodes(admin, early, late)
-    admin.ok("network", "init")
+    admin.ok("network", "create")
     # In this order, the only address that `early` receives when it joins is the inviter's.
     for node in (early, late):
         node.ok("network", "join", admin.create_token(), "--timeout", "60s")
@@ -190,7 +190,7 @@ def test_cloned_data_directory_is_reported(cluster: Cluster, members: Members) -
     for node in (admin, natted):
         until(lambda node=node: "clone" in find_peer(node, public)["problem"], f"{node.name} reports the clone")
     for node in (public, clone):
-        until(lambda node=node: "clone" in node.cli("network", "status").out, "both copies report it")
+        until(lambda node=node: "clone" in node.cli("network", "show").out, "both copies report it")
     assert natted.api("GET", f"/api/v1/peers/{admin.name}/health").json()["reachable"]
     clone.down()
     until(lambda: find_peer(admin, public)["info"]["address"].startswith(public.host.ip), "the original is listed")
@@ -204,7 +204,7 @@ def test_certificates_are_renewed_without_a_restart(cluster: Cluster) -> None:
     admin, member = cluster.add_node(IARNET_NETWORK__CERTIFICATE_LIFETIME_S="12"), cluster.add_node()
     late = cluster.add_node(cluster.internet.add_host_behind_nat())
     start_nodes(admin, member, late)
-    admin.ok("network", "init")
+    admin.ok("network", "create")
     member.ok("network", "join", admin.create_token(), "--timeout", "60s")
     expiries: dict[str, set[object]] = {admin.name: set(), member.name: set()}
 
@@ -224,7 +224,7 @@ def test_certificates_are_renewed_without_a_restart(cluster: Cluster) -> None:
 def test_providers_follow_their_owner(cluster: Cluster, docker_url: str) -> None:
     admin, owner = cluster.add_node(), cluster.add_node(cluster.internet.add_host_behind_nat(), docker_url)
     start_nodes(admin, owner)
-    admin.ok("network", "init")
+    admin.ok("network", "create")
     owner.ok("network", "join", admin.create_token(), "--timeout", "60s")
 
     def wait_for_providers(*expected: dict[str, str]) -> None:
@@ -244,10 +244,10 @@ def test_providers_follow_their_owner(cluster: Cluster, docker_url: str) -> None
     wait_for_providers()
     owner.up()
     wait_for_providers(provider)
-    admin.ok("network", "deny", owner.name)
+    admin.ok("network", "deny", "add", owner.name)
     until(lambda: not owner.describe_membership()["connected_peers"], "the denied node has no link")
     wait_for_providers()
-    admin.ok("network", "deny", "--remove", owner.name)
+    admin.ok("network", "deny", "rm", owner.name)
     wait_for_providers(provider)
 
 
@@ -264,7 +264,7 @@ def test_peer_port_follows_the_membership(cluster: Cluster) -> None:
 
     until(lambda: list_trust(admin) == list_trust(node) == [False], "both are unverified peers")
     assert (node.data / "grpc_address").read_text() == f"127.0.0.1:{PEER_PORT}"
-    admin.ok("network", "init")
+    admin.ok("network", "create")
     assert admin.list_peers() == []
     assert (admin.data / "grpc_address").read_text() == "127.0.0.1:50053"
 
@@ -272,7 +272,7 @@ def test_peer_port_follows_the_membership(cluster: Cluster) -> None:
     with node.host.enter(), socket.create_server((node.host.ip, PEER_PORT)):
         node.ok("network", "join", admin.create_token(), "--timeout", "60s")
         wait_for_convergence(admin, node)
-        assert "only dials out" in node.cli("network", "status").out
+        assert "only dials out" in node.cli("network", "show").out
         assert find_peer(admin, node)["info"]["address"] == ""
     until(lambda: find_peer(admin, node)["info"]["address"] == f"{node.host.ip}:{PEER_PORT}", "the port is bound")
     assert node.describe_membership()["problems"] == []

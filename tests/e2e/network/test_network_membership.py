@@ -57,28 +57,28 @@ def describe_problems(node: NodeProcess) -> str:
 def test_network_is_created_joined_and_left(create_node: CreateNode) -> None:
     a, b = create_node("a"), create_node("b")
     wait_until_up(a, b)
-    node_id = b.ok("network", "status", "--json").json["node_id"]
-    assert "not a member" in b.ok("network", "status").out
-    expect_cli_error(a, "network", "token", code="Conflict", status=5)
+    node_id = b.ok("network", "show", "--json").json["node_id"]
+    assert "not a member" in b.ok("network", "show").out
+    expect_cli_error(a, "network", "tokens", "create", code="Conflict", status=5)
 
-    token = a.ok("network", "init").out.partition("iarnet network join ")[2].split()[0]
-    expect_cli_error(a, "network", "init", code="Conflict", status=5)
+    token = a.ok("network", "create").out.partition("iarnet network join ")[2].split()[0]
+    expect_cli_error(a, "network", "create", code="Conflict", status=5)
     expect_cli_error(b, "network", "join", token[:-9], code="InvalidJoinToken", status=3)
     assert f"is connected to {a.name}" in b.ok("network", "join", token).out
     status = get_status(b)
     assert (status["node_id"], status["role"], status["problems"]) == (node_id, "member", [])
-    assert status["network_id"] in a.ok("network", "status").out
+    assert status["network_id"] in a.ok("network", "show").out
     expect_cli_error(b, "network", "join", token, code="Conflict", status=5)
-    expect_cli_error(b, "network", "token", code="Conflict", status=5)
+    expect_cli_error(b, "network", "tokens", "create", code="Conflict", status=5)
 
-    spare = a.ok("network", "token", "--ttl", "2d", "--uses", "3", "--admin", "--json").json
-    listed = a.ok("network", "token", "--list", "--json").json["tokens"]
+    spare = a.ok("network", "tokens", "create", "--ttl", "2d", "--uses", "3", "--admin", "--json").json
+    listed = a.ok("network", "tokens", "ls", "--json").json["tokens"]
     assert [(each["status"], each["admin"], each["used_by"]) for each in listed] == [
         ("used", False, [b.name]),
         ("active", True, []),
     ]
-    assert "0/3" in a.ok("network", "token", "--list").out
-    a.ok("network", "token", "--delete", spare["id"])
+    assert "0/3" in a.ok("network", "tokens", "ls").out
+    a.ok("network", "tokens", "rm", spare["id"])
 
     b.ok("network", "remote-access", "off")
     peer_path = f"/api/v1/peers/{node_id}"
@@ -93,7 +93,7 @@ def test_network_is_created_joined_and_left(create_node: CreateNode) -> None:
     a.ok("network", "leave", "--yes", "--force")
 
     def list_events() -> set[tuple[str, str]]:
-        return {(event["kind"], event["actor"]) for event in a.ok("events", "--json").lines}
+        return {(event["kind"], event["actor"]) for event in a.ok("network", "events", "--json").lines}
 
     expected = {
         ("network.created", "local-admin"),
@@ -108,20 +108,20 @@ def test_network_is_created_joined_and_left(create_node: CreateNode) -> None:
 def test_lists_and_revocation_close_connections(create_node: CreateNode) -> None:
     a, b, c = create_node("a"), create_node("b", IARNET_NETWORK__ADVERTISE_ADDR="none"), create_node("c")
     wait_until_up(a, b, c)
-    token = a.ok("network", "init", "--json").json["token"]
-    a.ok("network", "deny", b.name)
+    token = a.ok("network", "create", "--json").json["token"]
+    a.ok("network", "deny", "add", b.name)
     error = expect_cli_error(b, "network", "join", token, "--timeout", "1s", code="NodeUnreachable", status=6)
     assert "now a member" in error["message"]
     assert f"deny list of node {a.name}" in error["message"]
-    a.ok("network", "deny", "--remove", b.name)
+    a.ok("network", "deny", "rm", b.name)
     wait_for_links(b, a)
 
     assert (
         "already used" in expect_cli_error(c, "network", "join", token, code="InvalidJoinToken", status=3)["message"]
     )
-    c.ok("network", "join", a.ok("network", "token", "--admin").out.strip())
+    c.ok("network", "join", a.ok("network", "tokens", "create", "--admin").out.strip())
     wait_for_links(a, b, c)
-    a.ok("network", "allow", c.name)
+    a.ok("network", "allow", "add", c.name)
     wait_for_links(a, c)
     wait_for_links(b, c)
 
@@ -141,14 +141,14 @@ def test_lists_and_revocation_close_connections(create_node: CreateNode) -> None
 def test_node_joins_by_itself_and_outlives_its_certificates(create_node: CreateNode) -> None:
     a = create_node("a", IARNET_NETWORK__CERTIFICATE_LIFETIME_S="8")
     wait_until_up(a)
-    created = a.ok("network", "init", "--json").json
+    created = a.ok("network", "create", "--json").json
     a.extra["IARNET_PEER_LISTEN_ADDR"] = created["address"]
     a.extra["IARNET_NETWORK__JOIN_LISTEN_ADDR"] = created["join_address"]
     a.down()
 
     b = create_node("b", IARNET_NETWORK__JOIN_TOKEN=created["token"])
     wait_until_up(b)
-    until(lambda: "being retried" in b.ok("network", "status").out, "b reports the unreachable issuer")
+    until(lambda: "being retried" in b.ok("network", "show").out, "b reports the unreachable issuer")
     node_id = get_status(b)["node_id"]
     a.up()
     wait_for_links(b, a)
@@ -173,4 +173,6 @@ def test_node_joins_by_itself_and_outlives_its_certificates(create_node: CreateN
     b.down()
     b.up()
     expect_cli_error(b, "network", "renew", code="Conflict", status=5)
-    assert created["token"] not in json.dumps([b.log.read_text(), b.ok("config").out, b.ok("config", "--json").out])
+    assert created["token"] not in json.dumps(
+        [b.log.read_text(), b.ok("node", "config").out, b.ok("node", "config", "--json").out]
+    )

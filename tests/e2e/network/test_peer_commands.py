@@ -65,12 +65,12 @@ def list_events(observer: NodeProcess, peer: NodeProcess) -> list[str]:
 def test_added_peer_is_unverified_and_survives_a_restart(start_node: StartNode) -> None:
     observer, peer = start_node(), start_node(engine_url())
     address = peer.extra["IARNET_PEER_LISTEN_ADDR"]
-    assert observer.cli("peers", "add", find_free_address()).code != 0
-    assert observer.ok("peers", "add", address).out == f"Added unverified peer {peer.name}.\n"
+    assert observer.cli("network", "peers", "add", find_free_address()).code != 0
+    assert observer.ok("network", "peers", "add", address).out == f"Added unverified peer {peer.name}.\n"
 
-    listing = observer.ok("peers")
+    listing = observer.ok("network", "peers")
     assert (address in listing.out, "iarnet network join" in listing.err) == (True, True)
-    assert "answered in" in observer.ok("peers", "test", peer.name).out
+    assert "answered in" in observer.ok("network", "peers", "test", peer.name).out
     wait_for_providers(observer, [(peer.name, "unverified")])
     assert f"{peer.name}/local-docker" in observer.ok("providers").out
 
@@ -81,14 +81,19 @@ def test_added_peer_is_unverified_and_survives_a_restart(start_node: StartNode) 
         [address],
         ["peer.joined"],
     )
-    assert observer.ok("--json", "peers", "rm", peer.name).json == {"addresses": [address], "is_listed": True}
+    assert observer.ok("--json", "network", "peers", "rm", peer.name).json == {
+        "addresses": [address],
+        "is_listed": True,
+    }
 
 
 def test_member_and_its_providers_are_followed_through_its_life(start_node: StartNode) -> None:
     observer = start_node()
-    token = observer.ok("--json", "network", "init").json["token"]
+    token = observer.ok("--json", "network", "create").json["token"]
     peer = start_node(engine_url(), IARNET_NETWORK__JOIN_TOKEN=token, IARNET_AGENT__REGION="west")
-    witness = start_node(IARNET_NETWORK__JOIN_TOKEN=observer.ok("--json", "network", "token").json["token"])
+    witness = start_node(
+        IARNET_NETWORK__JOIN_TOKEN=observer.ok("--json", "network", "tokens", "create").json["token"]
+    )
     wait_for_statuses(observer, {peer.name: "active", witness.name: "active"})
     wait_for_providers(observer, [(peer.name, "active")])
 
@@ -100,7 +105,7 @@ def test_member_and_its_providers_are_followed_through_its_life(start_node: Star
     peer.kill()
     wait_for_statuses(observer, {peer.name: "dead", witness.name: "active"})
     wait_for_providers(observer, [])
-    assert observer.cli("peers", "test", peer.name).code == 1
+    assert observer.cli("network", "peers", "test", peer.name).code == 1
 
     # The witness tells the restarted observer about the dead peer.
     observer.kill()
@@ -117,7 +122,7 @@ def test_member_and_its_providers_are_followed_through_its_life(start_node: Star
     kinds = ("joined", "failed", "returned", "left", "revoked")
     assert list_events(observer, peer) == [f"peer.{kind}" for kind in kinds]
     assert list_events(observer, witness) == ["peer.joined"]
-    assert f"peer {peer.name} at " in observer.ok("events").out
+    assert f"peer {peer.name} at " in observer.ok("network", "events").out
     until(
         lambda: query_state(observer).get("changes", {}).get("revoked") == 1, "the workflow has applied all changes"
     )
@@ -135,13 +140,13 @@ def test_nodes_with_tls_are_told_to_form_a_network(start_node: StartNode, tmp_pa
     }
     first = start_node(**tls)
     second = start_node(**tls, IARNET_INITIAL_PEERS=first.extra["IARNET_PEER_LISTEN_ADDR"])
-    until(lambda: "its peer port uses TLS" in second.ok("network", "status").out, "the problem is reported")
-    assert "`grpc.tls`" in second.cli("peers", "add", first.extra["IARNET_PEER_LISTEN_ADDR"]).err
-    assert "uses TLS" not in first.ok("network", "status").out, "a node that looks for no peers has no problem"
+    until(lambda: "its peer port uses TLS" in second.ok("network", "show").out, "the problem is reported")
+    assert "`grpc.tls`" in second.cli("network", "peers", "add", first.extra["IARNET_PEER_LISTEN_ADDR"]).err
+    assert "uses TLS" not in first.ok("network", "show").out, "a node that looks for no peers has no problem"
 
-    second.ok("network", "join", first.ok("--json", "network", "init").json["token"])
+    second.ok("network", "join", first.ok("--json", "network", "create").json["token"])
     wait_for_statuses(first, {second.name: "active"})
-    assert "its peer port uses TLS" not in second.ok("network", "status").out
+    assert "its peer port uses TLS" not in second.ok("network", "show").out
 
 
 def test_node_with_another_id_than_configured_does_not_start(tmp_path: Path) -> None:

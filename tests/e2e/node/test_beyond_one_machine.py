@@ -66,7 +66,7 @@ def test_apis_share_state(cluster: Cluster, repositories: Path, docker_url: str)
     assert (text["lines"][0]["text"], text["problems"]) == ("it serves", [])
     [problem] = cluster.other.api("GET", "/api/v1/apps/spread/logs").json()["problems"]
     assert instance["provider_id"] in problem["message"]
-    cluster.other.ok("delete", "spread", "--yes")
+    cluster.other.ok("apps", "rm", "spread", "--yes")
     assert list_engine_objects(docker_url, "spread") == []
 
 
@@ -75,9 +75,9 @@ def test_apis_share_the_service_registry(cluster: Cluster, repositories: Path) -
     assert cluster.one.ok("services", "call", "listed.web").out == "ok\n"
     # The other API cannot know that the worker's `localhost` is its own.
     assert "cannot be called" in cluster.other.cli("services", "call", "listed.web").err
-    cluster.one.ok("delete", "listed", "--yes")
+    cluster.one.ok("apps", "rm", "listed", "--yes")
     with run_backend() as backend:
-        cluster.one.ok("services", "register", "shared", backend.url)
+        cluster.one.ok("services", "create", "shared", backend.url)
         assert cluster.other.ok("services", "call", "shared").json["port"] == backend.port
         url, headers = f"{cluster.other.url}/api/v1/services/shared/config?follow=true", bearer(cluster.other.token)
         with httpx.stream("GET", url, headers=headers, timeout=60) as stream:
@@ -130,7 +130,7 @@ def test_deployment_survives_loss_of_api_and_worker(
 ) -> None:
     slow = component("web", SLOW, kind="web", ports="[8080]", publish="true")
     source = application(repositories / "orphaned", slow, worker("second", needs="[web]"))
-    cluster.one.ok("import", source.url, "--name", "orphaned")
+    cluster.one.ok("apps", "import", source.url, "--name", "orphaned")
     begun = cluster.one.api("POST", "/api/v1/apps/orphaned/deploy", {})
     until(lambda: is_running(engine, "iarnet-orphaned-web-r1-0"), "the slow one starts")
     cluster.one.kill()
@@ -163,10 +163,10 @@ def test_unreachable_node_is_named_in_the_error(cluster: Cluster, repositories: 
     source = application(repositories / "absent", worker("alone"))
     cluster.other.ok("deploy", source.url, "--name", "absent")
     cluster.host.kill()
-    done = cluster.other.cli("--json", "stop", "absent")
+    done = cluster.other.cli("--json", "apps", "stop", "absent")
     assert done.code != 0
     failure = cluster.other.api("GET", "/api/v1/apps/absent").json()["deployment"]["failure"]
     assert failure["code"] == "NodeUnreachable", failure
     assert cluster.host.name in failure["message"], failure
     cluster.host.up()
-    cluster.other.ok("stop", "absent")
+    cluster.other.ok("apps", "stop", "absent")

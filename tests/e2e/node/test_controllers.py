@@ -81,7 +81,7 @@ def test_autoscaling_works_after_a_read_only_database(tmp_path: Path, docker_url
         run_node(tmp_path / "node", docker_url, IARNET_DATABASE_URL=f"{database}/postgres") as node,
     ):
         node.ok("deploy", application(tmp_path / "outage", server()).url)
-        node.ok("autoscale", "set", "outage", "web", "--min", "1", "--max", "3", "--requests", "3")
+        node.ok("apps", "autoscale", "set", "-a", "outage", "web", "--min", "1", "--max", "3", "--requests", "3")
         set_read_only("on")
         writable_at = time.monotonic() + 40
         until(lambda: {"host-history", "traffic-history"} <= {*list_failing()}, "health names the controllers", 180)

@@ -191,7 +191,7 @@ def test_restarts_embedded_temporal(running: NodeProcess, repositories: Path, en
     until(lambda: running.api("GET", "/api/v1/apps/temporal").status_code == 200, "the API answers")
     assert wait_for_deployment(running, "temporal")["status"] == "succeeded"
     assert containers(engine, "temporal") == before
-    running.ok("stop", "temporal")
+    running.ok("apps", "stop", "temporal")
 
 
 @pytest.mark.slow

@@ -176,7 +176,7 @@ def check_life_cycle(running: NodeProcess, repositories: Path, docker_url: str, 
     source = application(repositories / app, server())
     running.ok("deploy", source.url, "--name", app)
     assert httpx.get(running.address(app)).text == "ok\n"
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
     assert list_engine_objects(docker_url, app) == []
 
 

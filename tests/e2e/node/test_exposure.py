@@ -28,7 +28,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
     )
     (clone.path / "tool.sh").chmod(0o755)
     with run_node(clone.path, docker_url, IARNET_LISTEN_ADDR="0.0.0.0:0") as running:
-        running.ok("import", ".")
+        running.ok("apps", "import", ".")
         yield running
 
 

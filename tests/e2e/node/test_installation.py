@@ -123,7 +123,7 @@ def deploy_with(program: Path, node: NodeProcess, app: str) -> None:
             assert_serves_console(node.url)
             cli("deploy", repository(node.directory / app, iarnet_DOT_yaml=APP).url)
             assert fetch(find_url(cli, app)) == "back\n"
-            cli("delete", app, "--yes")
+            cli("apps", "rm", app, "--yes")
         finally:
             process.terminate()
 
@@ -175,7 +175,7 @@ def test_documented_docker_run_deploys_an_application(
         docker("start", node_name)
         api = f"http://{docker('port', node_name, '8083').strip()}"
         until(lambda: fetch(f"{api}/api/health"), "the node is up again", WAIT_S)
-        cli("delete", "from-image", "--yes")
+        cli("apps", "rm", "from-image", "--yes")
         assert not fetch(url)
     finally:
         docker("rm", "--force", "--volumes", node_name)
@@ -226,7 +226,7 @@ def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_nam
         token = compose("exec", "-T", "iarnet", "cat", "/var/lib/iarnet/token").strip()
         Workstation(tmp_path).set_up(f"http://{compose('port', 'iarnet', '8083').strip()}", token)
         Workstation(tmp_path).temporal("workflow", "list")
-        link = urlsplit(compose("exec", "-T", "iarnet", "iarnet", "temporal", "ui").strip())
+        link = urlsplit(compose("exec", "-T", "iarnet", "iarnet", "node", "temporal", "ui").strip())
         runs, key = f"http://{link.netloc}/api/v1/namespaces/iarnet/workflows", link.fragment.partition("key=")[2]
         assert [httpx.get(runs, auth=("", each), trust_env=False).status_code for each in ("", key)] == [403, 200]
     finally:
@@ -307,7 +307,7 @@ def test_helm_upgrade_during_a_deployment_loses_nothing(installation: Installati
     until(lambda: json.loads(cli("--json", "status", "in-cluster"))["status"] == "running", "it resumes", WAIT_S)
     assert installation.list_app_pods()["back"] == back
     assert until(lambda: fetch(find_url(cli, "in-cluster")), "the node port answers") == "back\n"
-    cli("delete", "in-cluster", "--yes")
+    cli("apps", "rm", "in-cluster", "--yes")
     until(lambda: not installation.list_app_pods(), "the pods are gone", WAIT_S)
 
 
@@ -338,7 +338,7 @@ def test_replicas_share_an_external_temporal_and_postgresql(installation: Instal
     second("deploy", url)
     running = installation.list_app_pods()
     for cli in (first, second):
-        assert "index.html" in cli("logs", "replicated", "front")
+        assert "index.html" in cli("logs", "replicated", "-c", "front")
 
     installation.helm_upgrade(**values, resources={"limits": {"memory": "3Gi"}})
     port = installation.kubectl("get", "service/iarnet", "-o=jsonpath={.spec.ports[0].nodePort}")
@@ -348,7 +348,7 @@ def test_replicas_share_an_external_temporal_and_postgresql(installation: Instal
     )
     assert installation.list_app_pods() == running
     wait_for_cluster(second)
-    second("delete", "replicated", "--yes")
+    second("apps", "rm", "replicated", "--yes")
     until(lambda: not installation.list_app_pods(), "the pods are gone", WAIT_S)
 
 
@@ -388,7 +388,7 @@ def test_manifests_run_a_node_with_only_their_role(installation: Installation, t
     wait_for_cluster(cli)
     cli("deploy", installation.create_repository("deployment/iarnet", "from-manifests"))
     assert until(lambda: fetch(find_url(cli, "from-manifests")), "the node port answers") == "back\n"
-    cli("delete", "from-manifests", "--yes")
+    cli("apps", "rm", "from-manifests", "--yes")
 
 
 def test_chart_routes_its_ingress_to_the_service() -> None:

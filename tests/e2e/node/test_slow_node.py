@@ -54,7 +54,7 @@ def test_four_minutes_at_five_percent_of_a_core(pair: Pair, tmp_path: Path) -> N
         wait_for(lambda: node.list_containers("sluggish"), "the last component starts under the quota")
         assert node.api("GET", "/api/health").json()["status"] == "ok"
         time.sleep(max(0, lift_at - time.monotonic()))
-    node.ok("exec", "sluggish", "web", "--", "touch", "/tmp/go")
+    node.ok("exec", "-a", "sluggish", "web", "--", "touch", "/tmp/go")
     wait_for_changes(node, "sluggish", 1)
 
     until(lambda: not node.api("GET", "/api/v1/apps/sluggish").json()["is_node_overloaded"], "the node has recovered")
@@ -82,7 +82,7 @@ def test_change_finishes_after_a_restart_of_its_starved_controller(pair: Pair, t
     node.ok("deploy", source.url, "--name", "sluggish")
 
     with limit_cpu(node, 0.04) as quota, limit_cpu(peer, 0.04):
-        node.ok("env", "set", "sluggish", "V=2", "--detach")
+        node.ok("env", "set", "-a", "sluggish", "V=2", "--detach")
         wait_for(lambda: "iarnet-sluggish-web-r2-0" in node.list_containers("sluggish"), "old and new instances run")
         node.kill()
         node.start()
@@ -94,7 +94,7 @@ def test_change_finishes_after_a_restart_of_its_starved_controller(pair: Pair, t
 
     assert node.list_containers("sluggish") == ["iarnet-sluggish-store-r2-0", "iarnet-sluggish-web-r2-0"]
     assert peer.list_containers("sluggish") == ["iarnet-sluggish-api-r2-0"]
-    assert node.ok("exec", "sluggish", "api", "--", "sh", "-c", "echo $V").out == "2\n"
+    assert node.ok("exec", "-a", "sluggish", "api", "--", "sh", "-c", "echo $V").out == "2\n"
     assert count_events(node, "sluggish")["change.started"] == 2
     assert "peer.failed" not in count_events(node, "")
 
@@ -141,7 +141,7 @@ def count_events(node: NodeProcess, app: str) -> Counter[str]:
 def wait_for_changes(node: NodeProcess, app: str, count: int) -> None:
     def has_succeeded() -> bool:
         events = count_events(node, app)
-        assert not events.keys() & {"change.failed", "change.rolled-back"}, node.cli("events", app).out
+        assert not events.keys() & {"change.failed", "change.rolled-back"}, node.cli("apps", "events", app).out
         return events["change.succeeded"] >= count
 
     wait_for(has_succeeded, f"the change of {app} succeeds")

@@ -47,7 +47,7 @@ def test_setup_keeps_other_profiles_and_stores_no_token(running: NodeProcess, wo
     assert running.token not in file.read_text()
     assert file.stat().st_mode & 0o077 == 0
     refused = workstation.iarnet(
-        "--server", running.url, "--token", running.token, "temporal", "setup", "--profile", "cloud"
+        "--server", running.url, "--token", running.token, "node", "temporal", "setup", "--profile", "cloud"
     )
     assert (refused.code != 0, "--profile" in refused.err) == (True, True)
     assert "elsewhere.example" in file.read_text()
@@ -59,7 +59,7 @@ def test_signed_in_administrator_uses_the_cli(
     add_user_over_http(running.url, running.token, "ada", "administrator", None)
     login = workstation.run("iarnet", "login", running.url, "--username", "ada", stdin=PASSWORD)
     assert login.code == 0, login.err
-    assert workstation.iarnet("temporal", "setup").code == 0
+    assert workstation.iarnet("node", "temporal", "setup").code == 0
     workflow = partial(workstation.temporal, "workflow")
 
     assert "change.vault" in workflow("list", "--query", 'IarnetApp = "vault"').out
@@ -90,7 +90,7 @@ def test_signed_in_administrator_uses_the_cli(
     ]
     assert "iarnet_temporal_" not in running.log.read_text()
     assert workstation.iarnet("logout").code == 0
-    assert "iarnet temporal setup" in workstation.read_refusal("workflow", "list")
+    assert "iarnet node temporal setup" in workstation.read_refusal("workflow", "list")
 
 
 def test_calls_that_could_disable_the_node_are_refused(running: NodeProcess, workstation: Workstation) -> None:
@@ -109,7 +109,7 @@ def test_calls_that_could_disable_the_node_are_refused(running: NodeProcess, wor
 
 def test_profile_and_link_survive_a_restart(running: NodeProcess, workstation: Workstation) -> None:
     workstation.set_up(running.url, running.token)
-    link = urlsplit(running.ok("temporal", "ui").out.strip())
+    link = urlsplit(running.ok("node", "temporal", "ui").out.strip())
     assert running.down() == 0
     running.up()
     workstation.temporal("workflow", "list")
@@ -129,8 +129,8 @@ def test_both_proxies_use_the_certificate_of_the_api(
         url = node.url.replace("localhost", "127.0.0.1")
         login = workstation.run("iarnet", "login", url, "--token", "-", "--ca-file", "ca", stdin=node.token)
         assert login.code == 0, login.err
-        assert workstation.iarnet("temporal", "setup").code == 0
+        assert workstation.iarnet("node", "temporal", "setup").code == 0
         workstation.temporal("workflow", "list")
-        link = workstation.iarnet("temporal", "ui").out.strip()
+        link = workstation.iarnet("node", "temporal", "ui").out.strip()
         assert link.startswith("https://127.0.0.1:")
         assert HTTP.get(link).status_code == 200

@@ -167,7 +167,7 @@ def test_change_can_be_queried_cancelled_and_restarted(
     fixed = {"web.command": "httpd -f -p 8081 -h /etc", "web.health.path": "/hostname"}
     again = run(running, "DeployApp", "change.calm", {"app": "calm", "settings": fixed})
     assert again["status"] == "succeeded"
-    running.ok("delete", "calm", "--yes", "--delete-data")
+    running.ok("apps", "rm", "calm", "--yes", "--delete-data")
     assert list_engine_objects(docker_url, "calm") == []
 
 
@@ -183,7 +183,7 @@ def test_cancellation_is_honored_at_any_moment(running: NodeProcess, repositorie
         if cancel.code == 0 and _saw_cancellation_in_time(running, "change.sudden"):
             assert found == "CANCELED", f"attempt {attempt}"
             assert running.instances("sudden") == {}
-        running.cli("delete", "sudden", "--yes", "--delete-data")
+        running.cli("apps", "rm", "sudden", "--yes", "--delete-data")
         assert list_engine_objects(docker_url, "sudden") == []
 
 
@@ -219,7 +219,7 @@ def test_watches_can_be_queried(running: NodeProcess, repositories: Path) -> Non
     assert kind == "NotFound", "a watch without a monitor must fail"
     assert "does not monitor provider nowhere" in message
 
-    running.ok("stop", "watched")
+    running.ok("apps", "stop", "watched")
     until(lambda: status(running, "watch.watched") == "COMPLETED", "a stopped app is not watched")
 
 
@@ -343,7 +343,7 @@ def test_summaries_and_details_describe_the_run(running: NodeProcess, repositori
     assert {"analyze source", "plan, place, reserve", "record: succeeded"} <= set(summaries), summaries
     assert "web: deploy iarnet-story-web-r1-0 (new)" in summaries
 
-    replayed = running.ok("--json", "replay", "change.story")
+    replayed = running.ok("--json", "deployments", "replay", "change.story")
     assert replayed.json["same"] is True
 
 

@@ -1,4 +1,4 @@
-"""Health fails when workflows cannot start, and `iarnet temporal rebuild` brings them back."""
+"""Health fails when workflows cannot start, and `iarnet node temporal rebuild` brings them back."""
 
 import shutil
 import sqlite3
@@ -24,7 +24,7 @@ from tests.support.providers.devices import configure_gpus
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
-COMMAND = "iarnet temporal rebuild"
+COMMAND = "iarnet node temporal rebuild"
 
 
 @pytest.fixture
@@ -69,14 +69,14 @@ def test_deprecated_namespace_is_reported_and_rebuilt(node: NodeProcess, reposit
     until(lambda: node.temporal(*start).code, "Temporal's cache has the new state")
     refused = node.api("POST", "/api/v1/apps/disabled/stop", {})
     assert (refused.status_code, "iarnet doctor" in refused.json()["hint"]) == (503, True), refused.text
-    assert "iarnet down" in node.cli("temporal", "rebuild").err
+    assert "iarnet down" in node.cli("node", "temporal", "rebuild").err
     assert node.down() == 0
     assert_start_refused(node, "deprecated")
 
-    assert (Path(node.ok("--json", "temporal", "rebuild").json["old_database"]) / "temporal.db").exists()
+    assert (Path(node.ok("--json", "node", "temporal", "rebuild").json["old_database"]) / "temporal.db").exists()
     node.up()
     assert node.instances("disabled") == before
-    node.ok("stop", "disabled")
+    node.ok("apps", "stop", "disabled")
 
 
 @pytest.mark.slow
@@ -84,7 +84,7 @@ def test_deleted_namespace_fails_the_health_check(node: NodeProcess) -> None:
     assert node.temporal("operator", "namespace", "delete", "--yes").code == 0
     assert_unhealthy(node)
     node.down()
-    node.ok("temporal", "rebuild")
+    node.ok("node", "temporal", "rebuild")
     node.up()
 
 
@@ -112,7 +112,7 @@ def test_damaged_database_is_reported_and_kept(node: NodeProcess) -> None:
     for content in (b"", b"x" * 9000, intact[:half], intact[:half] + b"x" * half):
         file.write_bytes(content)
         assert_start_refused(node, "database is damaged.")
-    aside = Path(node.ok("--json", "temporal", "rebuild").json["old_database"])
+    aside = Path(node.ok("--json", "node", "temporal", "rebuild").json["old_database"])
     assert (aside / "temporal.db").read_bytes() == content
     node.up()
 
@@ -130,7 +130,7 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
         ("halfway", component("web", "httpd -f -p 8080", ports="[8080]")),
     ):
         node.ok("deploy", application(repositories / app, each).url, "--name", app)
-    node.ok("domains", "add", "untouched.localhost", "untouched", "web")
+    node.ok("domains", "create", "-a", "untouched", "untouched.localhost", "web")
     node.ok(
         "deploy",
         "staged",
@@ -158,7 +158,7 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     assert_unhealthy(node)
     node.kill()
     assert_start_refused(node, "database is missing")
-    node.ok("temporal", "rebuild")
+    node.ok("node", "temporal", "rebuild")
     node.up()
 
     until(lambda: list_open(node) >= expected, f"these are open again: {expected}", 120)
@@ -179,7 +179,7 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     release_instance(engine, retried)
     assert wait_for_deployment(node, "halfway")["status"] == "succeeded"
 
-    node.ok("rollout", "promote", "staged")
+    node.ok("deployments", "rollouts", "promote", "-a", "staged")
     until(lambda: list(node.instances("staged")) == ["iarnet-staged-web-r2-0"], "the rollout is complete", 120)
     release_instance(engine, get_task(node, task)["attempts"][0]["instance"])
     finished = wait_for_end(node, task)
@@ -195,11 +195,11 @@ def test_interrupted_backup_and_rotation_leave_nothing_broken(node: NodeProcess,
         Path(node.extra["IARNET_FAULTS"], point).touch()
         node.api("POST", f"/api/v1/{path}", body).raise_for_status()
         until(lambda: node.is_dead, f"the node has reached {point}", 200)
-        node.ok("temporal", "rebuild")
+        node.ok("node", "temporal", "rebuild")
         node.up()
 
     def run_script(script: str) -> str:
-        return node.cli("exec", "diary", "client", "--", "sh", "-c", script).out
+        return node.cli("exec", "-a", "diary", "client", "--", "sh", "-c", script).out
 
     require_restic()
     client = worker("client", volumes="{data: /data}", stop_grace_period="0s")
@@ -210,7 +210,7 @@ def test_interrupted_backup_and_rotation_leave_nothing_broken(node: NodeProcess,
 
     wait_for_deployment(node, "diary")
     node.ok("resources", "create", "redis", "pages")
-    node.ok("resources", "bind", "pages", "diary")
+    node.ok("resources", "bind", "-a", "diary", "pages")
     before = run_script("echo $REDIS_PASSWORD")
     lose_temporal_at("instance.intended", "resources/pages/rotate", {})
     sign_in = r'(printf "AUTH $REDIS_PASSWORD\r\n"; sleep 1) | nc $REDIS_HOST $REDIS_PORT'

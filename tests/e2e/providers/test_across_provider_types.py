@@ -41,7 +41,7 @@ def test_application_on_docker_kubernetes_and_a_peer_outlives_its_pods_and_nodes
     url = controller.address(app, "web")
     assert network.get(url) == "WebApiDb"
 
-    controller.ok("domains", "add", "threefold.example.org", app, "api", "--http-only")
+    controller.ok("domains", "create", "-a", app, "threefold.example.org", "api", "--http-only")
     ingress = f"http://{controller.host.ip}:{HTTP_PORT}"
     until(lambda: network.get(ingress, host="threefold.example.org") == "ApiDb", "the controller serves the domain")
 
@@ -52,10 +52,12 @@ def test_application_on_docker_kubernetes_and_a_peer_outlives_its_pods_and_nodes
     until(lambda: network.get(url) == "WebApiDb", "the new pods answer without any node process", WITHIN_S)
     assert not {*before} & {*network.kubectl("get", "pods", "-o=name")}
     start_nodes(controller, peer)
-    until(lambda: controller.cli("exec", app, "db", "--", "true").code == 0, "the nodes are connected", WITHIN_S)
+    until(
+        lambda: controller.cli("exec", "-a", app, "db", "--", "true").code == 0, "the nodes are connected", WITHIN_S
+    )
     assert network.get(url) == "WebApiDb"
 
-    controller.ok("delete", app, "--yes")
+    controller.ok("apps", "rm", app, "--yes")
     until(lambda: not network.list_objects(app), "nothing is left in the cluster", WITHIN_S)
 
 
@@ -82,7 +84,7 @@ def test_updates_and_migrations_across_the_cluster_fail_no_request(network: Netw
         until(lambda: not network.list_objects(app, "iarnet.gateway"), "the gateway pod is gone", WITHIN_S)
     assert outcomes.keys() == {"WebOne", "WebTwo", "WebThree", "WebFour"}
     assert controller.list_containers(app) == []
-    controller.ok("delete", app, "--yes")
+    controller.ok("apps", "rm", app, "--yes")
 
 
 def test_update_in_the_cluster_fails_no_request_from_outside(network: Network, tmp_path: Path) -> None:
@@ -94,4 +96,4 @@ def test_update_in_the_cluster_fails_no_request_from_outside(network: Network, t
         controller.ok("deploy", app, "--set", "api.env.VERSION=Two")
         until(lambda: outcomes["WebTwo"] > 5, "the update answers")
     assert outcomes.keys() == {"WebOne", "WebTwo"}
-    controller.ok("delete", app, "--yes")
+    controller.ok("apps", "rm", app, "--yes")

@@ -81,7 +81,7 @@ def test_whole_gpu_waits_while_the_free_shares_are_on_different_gpus(node: NodeP
     (whole,) = submit(node, describe_holder(1000))
     until(lambda: "2 x 0.5 free on different GPUs" in get_task(node, whole)["message"], "the task says why it waits")
     assert list_holders(node) == {"gpu0": [small], "gpu1": [large]}
-    assert f"task {small} (0.5)" in " ".join(node.ok("gpus").out.split())
+    assert f"task {small} (0.5)" in " ".join(node.ok("providers", "gpus").out.split())
     status = node.api("GET", "/status").json()
     assert [(gpu["name"], gpu["allocated"]) for gpu in status["gpus"]] == [("T4", 0.5), ("A100", 0.5)]
     assert (status["status"], status["health"], status["supported_models"]) == ("Online", "healthy", ["llama-3"])
@@ -100,8 +100,8 @@ def test_replicas_get_their_own_gpus_and_keep_them(node: NodeProcess, repositori
     instances = node.instances("trainer")
     node.ok("deploy", "trainer")
     assert (node.instances("trainer"), list_holders(node)) == (instances, {"gpu0": ["trainer"], "gpu1": ["trainer"]})
-    assert "2 of 3 replicas of train fit" in " ".join(node.cli("scale", "trainer", "train=3").err.split())
-    node.ok("delete", "trainer", "--yes")
+    assert "2 of 3 replicas of train fit" in " ".join(node.cli("scale", "-a", "trainer", "train=3").err.split())
+    node.ok("apps", "rm", "trainer", "--yes")
     assert list_holders(node) == {}
 
 

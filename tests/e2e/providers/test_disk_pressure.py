@@ -95,7 +95,7 @@ def test_scheduled_backup_saves_a_stopped_instance_without_starting_it(tmp_path:
     ):
         start_nodes(node)
         node.ok("deploy", source.url)
-        node.ok("backups", "schedule", "filler", "--every", "744")
+        node.ok("backups", "schedules", "set", "filler", "--every", "744")
         until(lambda: not node.list_containers("filler"), "the writer is stopped", 120)
 
         assert run_schedule(node, "filler") == 0

@@ -17,7 +17,7 @@ from tests.support.node.harness import PROGRAMS, NodeProcess, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
-COMMAND = (PROGRAMS / "iarnet", "exec")
+COMMAND = (PROGRAMS / "iarnet", "exec", "-a", "typed")
 
 
 @pytest.fixture(scope="module")
@@ -25,13 +25,13 @@ def shop(running: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Iter
     source = application(tmp_path_factory.mktemp("source") / "shop", worker("web"))
     running.ok("deploy", source.url, "--name", "typed")
     yield running
-    running.ok("delete", "typed", "--yes")
+    running.ok("apps", "rm", "typed", "--yes")
 
 
 def test_passes_piped_data_unchanged(shop: NodeProcess) -> None:
     """The data is binary and larger than every buffer on the way."""
     data = os.urandom(1 << 20)
-    line = [*COMMAND, "-i", "typed", "web", "sh", "-c", "echo careful >&2; cat; exit 4"]
+    line = [*COMMAND, "-i", "web", "sh", "-c", "echo careful >&2; cat; exit 4"]
     done = subprocess.run(line, input=data, capture_output=True, env=shop.environment, timeout=60, check=False)
     assert (done.returncode, done.stderr) == (4, b"careful\n")
     assert done.stdout == data
@@ -40,7 +40,7 @@ def test_passes_piped_data_unchanged(shop: NodeProcess) -> None:
 def test_ignores_stdin_without_terminal(shop: NodeProcess) -> None:
     """Otherwise `exec` in a shell loop would consume the script's input."""
     done = subprocess.run(
-        [*COMMAND, "typed", "web", "cat"],
+        [*COMMAND, "web", "cat"],
         input=b"of the script",
         capture_output=True,
         env=shop.environment,
@@ -55,7 +55,7 @@ def test_forwards_terminal_size_and_interrupt(shop: NodeProcess) -> None:
     ioctl(its, TIOCSWINSZ, pack("HHHH", 45, 123, 0, 0))
     sized = "until [ \"$(stty size)\" = '45 123' ]; do stty size; sleep 1; done"
     script = f"trap 'echo interrupted; exit 7' INT; {sized}; echo ready; read nothing"
-    line = [*COMMAND, "typed", "web", "sh", "-c", script]
+    line = [*COMMAND, "web", "sh", "-c", script]
     shell = subprocess.Popen(line, stdin=its, stdout=its, stderr=its, env=shop.environment)
     os.close(its)
     assert b"ready" in until_seen(ours, b"ready\r\n")
@@ -82,7 +82,7 @@ def until_seen(terminal: int, end: bytes) -> bytes:
 
 
 def test_rejects_unknown_component(shop: NodeProcess, tmp_path: Path) -> None:
-    refused = shop.cli("exec", "typed", "absent", "ls")
+    refused = shop.cli("exec", "-a", "typed", "absent", "ls")
     assert (refused.code, "no component 'absent'" in refused.err, "components: web" in refused.err) == (4, True, True)
 
 
@@ -93,22 +93,22 @@ def test_selects_an_instance(running: NodeProcess, tmp_path: Path) -> None:
     try:
         (web,) = running.ok("--json", "status", "replicated").json["components"]
         first, second = (instance["name"] for instance in web["instances"])
-        running.ok("exec", "--instance", second, "replicated", "web", "touch", "/tmp/marker")
+        running.ok("exec", "-a", "replicated", "--instance", second, "web", "touch", "/tmp/marker")
         for options in ((), ("--json",)):  # a WebSocket and a plain request
             for name, code in ((first, 1), (second, 0)):
-                command = ("exec", "--instance", name, "replicated", "web", "test", "-e", "/tmp/marker")
+                command = ("exec", "-a", "replicated", "--instance", name, "web", "test", "-e", "/tmp/marker")
                 assert running.cli(*options, *command).code == code
-        refused = running.cli("exec", "--instance", "missing", "replicated", "web", "true").err
+        refused = running.cli("exec", "-a", "replicated", "--instance", "missing", "web", "true").err
         assert all(text in refused for text in ("[NotFound]", first, second))
     finally:
-        running.ok("delete", "replicated", "--yes")
+        running.ok("apps", "rm", "replicated", "--yes")
 
 
 @pytest.mark.slow
 def test_names_the_missing_permission(shop: NodeProcess) -> None:
-    shop.ok("users", "add", "onlooker", "--no-password")
-    shop.ok("roles", "grant", "viewer", "--user", "onlooker", "--project", "default")
-    token = shop.ok("tokens", "create", "looking", "--user", "onlooker", "--project", "default").out.strip()
-    refused = shop.cli("--token", token, "exec", "typed", "web", "true")
+    shop.ok("admin", "users", "create", "onlooker", "--no-password")
+    shop.ok("admin", "roles", "grant", "viewer", "--user", "onlooker", "--project", "default")
+    token = shop.ok("admin", "tokens", "create", "looking", "--user", "onlooker", "--project", "default").out.strip()
+    refused = shop.cli("--token", token, "exec", "-a", "typed", "web", "true")
     assert "app.exec" in refused.err
     assert "[Forbidden]" in refused.err

@@ -48,7 +48,7 @@ class Pair:
         return "deploy", application(self.directory / app, worker("one", image=image, **ON_OWNER)).url, "--name", app
 
     def read_file(self, app: str, path: str) -> str:
-        return self.controller.ok("exec", app, "one", "--", "tail", "-c", "64", path).out
+        return self.controller.ok("exec", "-a", app, "one", "--", "tail", "-c", "64", path).out
 
     def count_received_layers(self) -> float:
         """Return the bytes that the owner's host has received, in units of `LAYER_BYTES`."""
@@ -64,7 +64,7 @@ class Pair:
         return max((int(tag.rpartition("-")[2]) for tag in self.list_borrowed_tags() if "-" in tag), default=0)
 
     def delete(self, app: str) -> None:
-        until(lambda: self.controller.cli("delete", app, "--yes").code == 0, f"{app} is deleted")
+        until(lambda: self.controller.cli("apps", "rm", app, "--yes").code == 0, f"{app} is deleted")
         until(lambda: not self.list_borrowed_tags(), "the owner has removed the images")
 
 

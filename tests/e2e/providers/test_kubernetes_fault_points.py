@@ -115,7 +115,7 @@ def scenario(tmp_path_factory: pytest.TempPathFactory, kube: KubernetesCluster) 
     web = server(command=SERVE.replace("echo ok", "echo one"), needs="[db]", **common)
     source = application(place / "source", db, web)
     with run_cluster_node(place / "node", kube, IARNET_FAULTS=str(faults)) as node:
-        node.ok("import", source.url, "--name", APP)
+        node.ok("apps", "import", source.url, "--name", APP)
         yield ClusterScenario(node, source, None, faults, cluster=kube)
 
 

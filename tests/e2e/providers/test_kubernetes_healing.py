@@ -76,7 +76,9 @@ def site(
         document = json.loads(account.kubeconfig.read_text())
         document["clusters"][0]["cluster"]["tls-server-name"] = cluster.node_address
         account.kubeconfig.write_text(json.dumps(document))
-        node.ok("providers", "add", "lab", f"https://127.0.0.1:{relay.port}", "--kubeconfig", str(account.kubeconfig))
+        node.ok(
+            "providers", "create", "lab", f"https://127.0.0.1:{relay.port}", "--kubeconfig", str(account.kubeconfig)
+        )
         yield Site(node, cluster, namespace, relay)
 
 
@@ -111,7 +113,7 @@ def test_crash_loop_degrades_the_application_until_it_ends(site: Site, repositor
     )
     site.deploy(repositories, app, worker("worker", command, placement=ON_CLUSTER))
     (pod,) = site.list_objects("pods", app)
-    site.node.ok("exec", app, "worker", "touch", *(f"/dev/shm/exit{number}" for number in range(3)))
+    site.node.ok("exec", "-a", app, "worker", "touch", *(f"/dev/shm/exit{number}" for number in range(3)))
     site.wait_for_status(app, "degraded")
     messages = until(lambda: site.list_messages(app, "instance.crash-loop"), "the crash loop is reported")
     assert messages == ["worker is in a crash loop; restarting with backoff"]
@@ -140,7 +142,7 @@ def test_retries_and_rolls_back_and_removes_orphans(site: Site, repositories: Pa
     # A restored backup of the cluster brings back what the node has removed.
     metadata = {key: good["metadata"][key] for key in ("name", "namespace", "labels", "annotations")}
     site.cluster.apply({key: good[key] for key in ("apiVersion", "kind", "spec")} | {"metadata": metadata})
-    until(lambda: site.node.ok("reconcile") and list_revisions() == [retried], "the orphan is removed")
+    until(lambda: site.node.ok("node", "reconcile") and list_revisions() == [retried], "the orphan is removed")
     assert site.list_messages(app, "reconcile.remove")
 
     site.node.ok("rollback", app, "--revision", "1")
@@ -170,7 +172,7 @@ def test_unreachable_api_server_starts_no_second_singleton(site: Site, repositor
     try:
         site.wait_for_provider("unreachable")
         site.wait_for_status(app, "degraded")
-        assert "must not run twice" in site.node.cli("restart", app).err
+        assert "must not run twice" in site.node.cli("apps", "restart", app).err
         assert [i["provider_id"] for i in site.list_instances(app)] == ["lab"]
     finally:
         site.relay.restore()

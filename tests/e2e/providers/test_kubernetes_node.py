@@ -31,7 +31,7 @@ def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: P
         node.ok("deploy", application(tmp_path / app, server(**STOPS_AT_ONCE)).url, "--name", app)
         assert HTTP.get(node.address(app)).text == "ok\n"
         assert count_objects(kube, node, app, "deployments,pods") == {("Deployment", "web"): 1, ("Pod", "web"): 1}
-        node.ok("delete", app, "--yes", "--delete-data")
+        node.ok("apps", "rm", app, "--yes", "--delete-data")
         assert not count_objects(kube, node, app, "deployments,services")
         # A deletion waits until the pods have ended. The kubelet deletes their objects a moment later.
         assert {pod["status"]["phase"] for pod in list_objects(kube, node, app, "pods")} <= {"Succeeded", "Failed"}
@@ -72,7 +72,7 @@ def test_application_survives_pod_deletion_and_drain_without_its_node(
 
         pods = find_ready_pods(cluster, node, app, "web")
         node.up()
-        node.ok("reconcile")
+        node.ok("node", "reconcile")
         until(lambda: node.api("GET", f"/api/v1/apps/{app}").json()["status"] == "running", "it is running")
         assert node.instances(app) == instances
         assert find_ready_pods(cluster, node, app, "web") == pods, "the node accepts the pods that Kubernetes created"

@@ -31,7 +31,7 @@ def list_statuses(node: NodeProcess) -> dict[str, str]:
 
 
 def test_registers_kubeconfig_and_documented_body(running: NodeProcess, kube: KubernetesCluster) -> None:
-    running.ok("providers", "add", "admin", "--kubeconfig", str(kube.kubeconfig))
+    running.ok("providers", "create", "admin", "--kubeconfig", str(kube.kubeconfig))
     account, server = create_account(kube), urlsplit(kube.server)
     config = {"kubeconfig": account.kubeconfig.read_text(), "namespace": account.namespace}
     body = {"name": "K8s Cluster", "type": "k8s", "host": server.hostname, "port": server.port, "config": config}
@@ -56,7 +56,7 @@ def test_registers_kubeconfig_and_documented_body(running: NodeProcess, kube: Ku
     ] == []
     for provider in ("admin", "k8s-cluster"):
         running.ok("providers", "rm", provider, "--yes")
-    assert "provider-" not in running.ok("secrets", "ls").out
+    assert "provider-" not in running.ok("env", "secrets", "ls").out
 
 
 def test_reports_expired_token_and_uses_its_replacement(
@@ -71,7 +71,7 @@ def test_reports_expired_token_and_uses_its_replacement(
         parse_kubeconfig(account.kubeconfig.read_text()).decode("certificate-authority-data")
     )
     files = ("--token-file", str(tmp_path / "token"), "--config-value", f"ca_cert=@{tmp_path / 'ca.pem'}")
-    running.ok("providers", "add", "token", kube.server, in_namespace, *files)
+    running.ok("providers", "create", "token", kube.server, in_namespace, *files)
 
     kube.kubectl("delete", "secret", "binding", in_namespace)
     until(lambda: "has expired" in running.cli("providers", "test", "token").out, "the token is rejected")
@@ -91,7 +91,7 @@ def test_refused_cluster_leaves_nothing_behind(running: NodeProcess, kube: Kuber
         ("https://127.0.0.1:1", "ProviderUnavailable", "at https://127.0.0.1:1 is unreachable"),
     ):
         error = parse_error(
-            running.cli("--json", "providers", "add", "refused", url, "--kubeconfig", str(kubeconfig))
+            running.cli("--json", "providers", "create", "refused", url, "--kubeconfig", str(kubeconfig))
         )
         assert (error["code"], problem in error["message"]) == (code, True), error
 
@@ -101,7 +101,7 @@ def test_refused_cluster_leaves_nothing_behind(running: NodeProcess, kube: Kuber
     body = {"name": "refused", "type": "k8s", "host": "", "port": 0, "config": {"kubeconfig": json.dumps(document)}}
     answer = running.api("POST", "/resource/providers", body)
     assert (answer.status_code, "credential plugin" in answer.text, (tmp_path / "ran").exists()) == (400, True, False)
-    assert "refused" not in running.ok("secrets", "ls").out + running.ok("providers", "ls").out
+    assert "refused" not in running.ok("env", "secrets", "ls").out + running.ok("providers", "ls").out
 
 
 def test_detected_mode_prefers_the_cluster(kube: KubernetesCluster, tmp_path: Path, docker_url: str) -> None:

@@ -52,7 +52,7 @@ def registry(tmp_path: Path, kube: KubernetesCluster, first_node: dict[str, str]
 
 
 def read_version(node: NodeProcess) -> str:
-    return node.ok("exec", APP, "web", "cat", "/version").out.strip()
+    return node.ok("exec", "-a", APP, "web", "cat", "/version").out.strip()
 
 
 def test_deploys_from_source_and_rolls_back_without_the_builder(
@@ -70,8 +70,8 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
     with run_node(tmp_path / "node", docker_url, **settings) as node:
         owned = f"--selector={OWNER_LABEL}={node.owner}"
         kube.delete_later("namespace", owned)
-        node.ok("import", source.url, "--name", APP)
-        assert f"iarnet registries login {registry.address}" in node.cli("plan", APP).err
+        node.ok("apps", "import", source.url, "--name", APP)
+        assert f"iarnet admin registries set {registry.address}" in node.cli("plan", APP).err
         login = {"username": USERNAME, "password": PASSWORD}
         path = f"/api/v1/registries/{registry.address}"
         assert node.api("PUT", path, login | {"password": "wrong password"}).status_code == 400
@@ -79,7 +79,7 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
         assert node.api("GET", "/api/v1/secrets").json()["names"] == []
         assert "this node has no Docker engine" in node.cli("plan", APP).err
 
-        node.ok("providers", "add", "builder", docker_url, "--config-value", "gateway=false")
+        node.ok("providers", "create", "builder", docker_url, "--config-value", "gateway=false")
         node.ok("deploy", APP, "--set", f"web.placement.provider={LOCAL_CLUSTER_ID}")
         [pod] = kube.get("pods", "--all-namespaces", owned)["items"]
         assert pod["spec"]["containers"][0]["image"].startswith(f"{registry.address}/team/iarnet-{APP}@sha256:")
@@ -92,8 +92,8 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
         node.ok("rollback", APP)
         assert read_version(node) == "first"
 
-        node.ok("providers", "add", "builder", docker_url, "--config-value", "gateway=false")
-        node.ok("delete", APP, "--yes")
+        node.ok("providers", "create", "builder", docker_url, "--config-value", "gateway=false")
+        node.ok("apps", "rm", APP, "--yes")
         forms = (PASSWORD.encode(), base64.b64encode(f"{USERNAME}:{PASSWORD}".encode()))
         files = [node.log, *(file for file in node.data.rglob("*") if file.is_file())]
         assert [file for file in files if any(form in file.read_bytes() for form in forms)] == []

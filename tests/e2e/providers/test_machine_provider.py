@@ -22,11 +22,11 @@ def test_machine_says_what_it_lacks_and_then_runs_a_task(tmp_path: Path, docker_
         refused = node.api("POST", "/api/resources", form | {"url": f"{host}/$(id)/missing.sock"}).json()
         assert (refused["code"], "lacks" in refused["detail"]) == ("ProviderRefused", True), refused
         assert "missing.sock" not in "".join(sshd.commands())
-        assert "provider-" not in node.ok("secrets", "ls").out
+        assert "provider-" not in node.ok("env", "secrets", "ls").out
 
         url = host + docker_url.removeprefix("unix://")
         (node.directory / "known_hosts").write_text(sshd.known_hosts)
-        words = ("--json", "providers", "add", "cloud", url, "--type", "vm", "--dry-run")
+        words = ("--json", "providers", "create", "cloud", url, "--type", "vm", "--dry-run")
         words += ("--config-value", "known_hosts=@known_hosts")
         denied = {check["name"]: check["status"] for check in node.cli(*words).json["checks"]}
         assert (denied["connection"], denied["prerequisites"]) == ("failed", "skipped")

@@ -48,11 +48,11 @@ def test_applications_with_ambiguous_names_run_side_by_side(
         assert written == (0, f"{name}\n")
     assert f"iarnet-{first}-web-api-data" in list_engine_objects(docker_url, first)
     before = single_container(running, second, "api")
-    running.ok("delete", first, "--yes", "--delete-data")
+    running.ok("apps", "rm", first, "--yes", "--delete-data")
     running.ok("deploy", second, "--set", "api.env.CHANGED=1")
     assert (after := single_container(running, second, "api")) != before
     assert run_in(engine, after, "ls", "/data") == (0, "api\n")
-    running.ok("delete", second, "--yes", "--delete-data")
+    running.ok("apps", "rm", second, "--yes", "--delete-data")
     assert not list_engine_objects(docker_url, second)
 
 
@@ -72,7 +72,7 @@ def test_installations_on_one_engine_are_independent(
         second = single_container(other, app, "web")
         assert second != first
         assert running.containers(app) == {"web": {first}}
-        other.ok("delete", app, "--yes", "--delete-data")
+        other.ok("apps", "rm", app, "--yes", "--delete-data")
     finally:
         other.cleanup()
     assert running.containers(app) == {"web": {first}}
@@ -190,8 +190,8 @@ def test_repository_cannot_read_user_secrets(
     running.ok("deploy", source.url, "--name", app)
     env = engine.inspect_container(single_container(running, app, "web"))["Config"]["Env"]
     assert [entry for entry in env if stored in entry] == []
-    running.ok("delete", app, "--yes", "--delete-data")
-    names = [name for name in running.ok("--json", "secrets", "ls").json["names"] if app in name]
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
+    names = [name for name in running.ok("--json", "env", "secrets", "ls").json["names"] if app in name]
     assert names == [f"{app}/github"], "generated secrets are deleted and the user's are kept"
 
 
@@ -231,10 +231,10 @@ def test_data_and_its_password_survive_a_deletion_together(
     source = repository(repositories / "kept", **{"compose.yaml": compose})
     running.ok("deploy", source.url, "--name", app)
     assert sql(engine, single_container(running, app, "db"), "create table t as select 42 as kept") == "SELECT 1"
-    running.ok("delete", app, "--yes")
+    running.ok("apps", "rm", app, "--yes")
     running.ok("deploy", source.url, "--name", app)
     assert sql(engine, single_container(running, app, "db"), "select kept from t") == "42"
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
     running.ok("deploy", source.url, "--name", app)
     assert "does not exist" in sql(engine, single_container(running, app, "db"), "select kept from t")
 
@@ -254,9 +254,9 @@ def test_deleting_failed_app_with_data_leaves_nothing(
     component = worker("web", "sh -c 'exit 3'", volumes="{data: /data}", secrets="{PASSWORD: web/password}")
     assert running.cli("deploy", application(repositories / "stillborn", component).url, "--name", app).code != 0
     assert list_engine_objects(docker_url, app)
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
     assert list_engine_objects(docker_url, app) == []
-    assert [name for name in running.ok("--json", "secrets", "ls").json["names"] if app in name] == []
+    assert [name for name in running.ok("--json", "env", "secrets", "ls").json["names"] if app in name] == []
 
 
 @pytest.mark.slow
@@ -270,7 +270,7 @@ def test_volume_of_removed_component_is_deleted_with_app(
     source.replace("iarnet.yaml", old[1], "").commit()
     running.ok("deploy", app)
     assert f"iarnet-{app}-old-data" in list_engine_objects(docker_url, app), "it may be wanted again"
-    running.ok("delete", app, "--yes", "--delete-data")
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
     assert list_engine_objects(docker_url, app) == []
 
 

@@ -28,7 +28,7 @@ def list_resources(node: NodeProcess) -> dict[str, Any]:
 
 
 def run_checks(node: NodeProcess, *words: str) -> dict[str, str]:
-    done = node.cli("--json", "providers", "add", *words, "--dry-run")
+    done = node.cli("--json", "providers", "create", *words, "--dry-run")
     assert done.code == (0 if done.json["ok"] else 1)
     return {check["name"]: check["status"] for check in done.json["checks"]}
 
@@ -41,7 +41,7 @@ def test_dry_run_names_the_failed_check_and_keeps_nothing(node: NodeProcess, doc
     unreachable = run_checks(node, "box", "ssh://me@127.0.0.1:1", "--config-value", "ssh_key=not-a-key")
     assert [*unreachable.values()] == ["passed", "failed", "skipped", "skipped"]
     assert list_resources(node) == {}
-    assert "provider-" not in node.ok("secrets", "ls").out
+    assert "provider-" not in node.ok("env", "secrets", "ls").out
 
 
 def test_engine_is_edited_and_uses_replaced_credentials(node: NodeProcess, docker_url: str, tmp_path: Path) -> None:
@@ -51,7 +51,7 @@ def test_engine_is_edited_and_uses_replaced_credentials(node: NodeProcess, docke
     def replace_credentials(issuer: CertificateAuthority) -> tuple[str, ...]:
         for name, text in zip(("cert.pem", "key.pem"), issuer.issue("next"), strict=True):
             (node.directory / name).write_text(text)
-        return ("edit", "rack-2", "--credential", "client_cert=@cert.pem", "--credential", "client_key=@key.pem")
+        return ("set", "rack-2", "--credential", "client_cert=@cert.pem", "--credential", "client_key=@key.pem")
 
     with run_relay(docker_url, mutual_tls(authority, tmp_path)) as relay:
         form = {"name": "Rack 2", "type": "docker", "url": f"tcp://127.0.0.1:{relay.port}", "token": key}
@@ -61,13 +61,13 @@ def test_engine_is_edited_and_uses_replaced_credentials(node: NodeProcess, docke
         added = answer.json()
         assert (added["status"], added["cpu"]["total"] > 0) == ("connected", True)
 
-        node.ok("providers", "edit", "rack-2", "--location", "Room 4", "--label", "c=3", "--remove-label", "a")
+        node.ok("providers", "set", "rack-2", "--location", "Room 4", "--label", "c=3", "--remove-label", "a")
         assert node.api("GET", "/api/v1/providers/rack-2").json()["info"]["labels"] == {"b": "2", "c": "3"}
 
         refused = node.cli("--json", "providers", *replace_credentials(CertificateAuthority()), "--title", "Lost")
         assert parse_error(refused)["code"] == "ProviderUnavailable"
         node.ok("providers", *replace_credentials(authority))
-        assert node.ok("secrets", "ls").out.count("provider-rack-2/") == 1
+        assert node.ok("env", "secrets", "ls").out.count("provider-rack-2/") == 1
 
         # After a restart, the stored key must match the stored certificate.
         node.down()
@@ -78,9 +78,9 @@ def test_engine_is_edited_and_uses_replaced_credentials(node: NodeProcess, docke
 
     lost = node.cli("--json", "providers", "refresh", "rack-2")
     assert (lost.code, lost.json["status"], bool(lost.json["problem"])) == (1, "disconnected", True)
-    node.ok("providers", "edit", "rack-2", "--description", "Under repair")
+    node.ok("providers", "set", "rack-2", "--description", "Under repair")
     node.ok("providers", "rm", "rack-2", "--yes")
-    assert "provider-" not in node.ok("secrets", "ls").out
+    assert "provider-" not in node.ok("env", "secrets", "ls").out
 
 
 def test_cluster_is_checked_and_added_with_a_token(node: NodeProcess, kube: KubernetesCluster) -> None:

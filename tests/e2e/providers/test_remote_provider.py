@@ -48,7 +48,9 @@ class TlsEngine:
     def add(self, running: NodeProcess, name: str, *, prefix: str = "", secret: str = KEY) -> CommandResult:
         files = (f"ca_cert=@{self.directory}/{prefix}ca.pem", f"client_cert=@{self.directory}/{prefix}cert.pem")
         values = [word for file in files for word in ("--config-value", file)]
-        return running.cli("--json", "providers", "add", name, self.url, *values, "--secret", f"client_key={secret}")
+        return running.cli(
+            "--json", "providers", "create", name, self.url, *values, "--secret", f"client_key={secret}"
+        )
 
 
 @pytest.fixture(scope="module")
@@ -93,12 +95,12 @@ def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, b
     assert parse_error(box.add(engineless, "keyless", secret="keys/none"))["code"] == "NotFound"
     assert parse_error(box.add(engineless, "local-docker"))["code"] == "InvalidInput"
     dark = engineless.cli(
-        "--json", "providers", "add", "dark", "tcp://127.0.0.1:1", "--config-value", "insecure=true"
+        "--json", "providers", "create", "dark", "tcp://127.0.0.1:1", "--config-value", "insecure=true"
     )
     assert parse_error(dark)["code"] == "ProviderUnavailable"
     names = {"stranger", "mixed", "keyless", "local-docker", "dark"}
     assert not names & list_providers(engineless).keys()
-    engineless.ok("secrets", "rm", "keys/wrong", "--yes")
+    engineless.ok("env", "secrets", "rm", "keys/wrong", "--yes")
 
 
 @pytest.mark.slow
@@ -109,8 +111,8 @@ def test_nothing_can_be_placed_before_there_is_a_provider(engineless: NodeProces
     progress = engineless.api("GET", "/api/v1/apps/ashore").json()
     error = progress["deployment"]["failure"]
     assert error["code"] == "InsufficientCapacity"
-    assert "providers add" in error["hint"]
-    engineless.ok("delete", "ashore", "--yes")
+    assert "providers create" in error["hint"]
+    engineless.ok("apps", "rm", "ashore", "--yes")
 
 
 def test_application_life_cycle_on_remote_engine(
@@ -132,13 +134,13 @@ def test_application_life_cycle_on_remote_engine(
     engineless.ok("deploy", source.url, "--name", "afar")
     assert engineless.api("GET", "/api/v1/apps/afar/instances").json()["instances"][0]["provider_id"] == "box"
     assert httpx.get(engineless.address("afar")).text == "ok\n"
-    assert "box" in engineless.ok("why", "afar", "web").out
+    assert "box" in engineless.ok("deployments", "why", "afar", "-c", "web").out
 
     held = parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))
     assert (held["code"], held["message"]) == ("Conflict", "Provider box is still running afar.")
     assert list_providers(engineless)["box"]["status"] == "active"
 
-    engineless.ok("delete", "afar", "--yes")
+    engineless.ok("apps", "rm", "afar", "--yes")
     assert list_engine_objects(docker_url, "afar") == []
     engineless.ok("providers", "rm", "box", "--yes")
     assert "box" not in list_providers(engineless)
@@ -153,8 +155,8 @@ def test_a_node_without_an_engine_builds_on_a_provider(
     dockerfile = 'FROM busybox:stable\nRUN echo afar > /built\nCMD ["sleep", "1000"]\n'
     source = repository(repositories / "built", Dockerfile=dockerfile)
     engineless.ok("deploy", source.url, "--name", "built")
-    assert engineless.ok("exec", "built", "web", "cat", "/built").out.strip() == "afar"
-    engineless.ok("delete", "built", "--yes")
+    assert engineless.ok("exec", "-a", "built", "web", "cat", "/built").out.strip() == "afar"
+    engineless.ok("apps", "rm", "built", "--yes")
     assert list_engine_objects(docker_url, "built") == []
     engineless.ok("providers", "rm", "builder", "--yes")
 
@@ -175,13 +177,13 @@ def test_provider_that_runs_a_task_is_not_removed(engineless: NodeProcess, box: 
 def test_unreachable_provider_can_be_removed(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
     with run_relay(docker_url) as wire:
         url = f"tcp://127.0.0.1:{wire.port}"
-        engineless.ok("providers", "add", "burnt", url, "--config-value", "insecure=true")
+        engineless.ok("providers", "create", "burnt", url, "--config-value", "insecure=true")
         engineless.ok("deploy", application(repositories / "ash", worker("one")).url, "--name", "ash")
         wire.cut()
         engineless.ok("providers", "rm", "burnt", "--yes")
     assert list_providers(engineless) == {}
     assert engineless.instances("ash") == {}
-    engineless.ok("delete", "ash", "--yes")
+    engineless.ok("apps", "rm", "ash", "--yes")
 
 
 @pytest.mark.slow
@@ -190,7 +192,7 @@ def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositor
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
     source = application(repositories / "embers", server(needs="[seed]"), job)
     with run_relay(docker_url) as wire, sweeping_client(docker_url, "nobody") as engine:
-        add = ("providers", "add", "phoenix", f"tcp://127.0.0.1:{wire.port}", "--config-value", "insecure=true")
+        add = ("providers", "create", "phoenix", f"tcp://127.0.0.1:{wire.port}", "--config-value", "insecure=true")
         engineless.ok(*add)
         engineless.ok("deploy", source.url, "--name", "embers")
         before = start_times(engine, "embers")
@@ -204,7 +206,7 @@ def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositor
         until(lambda: httpx.get(engineless.address("embers")).text == "ok\n", "it receives traffic again")
         assert start_times(engine, "embers") == before
         # The healing change still holds the application while it verifies the instances.
-        until(lambda: engineless.cli("delete", "embers", "--yes").code == 0, "it is deleted after the healing")
+        until(lambda: engineless.cli("apps", "rm", "embers", "--yes").code == 0, "it is deleted after the healing")
         engineless.ok("providers", "rm", "phoenix", "--yes")
 
 
@@ -215,7 +217,7 @@ def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     """The node starts without the secret, reports it, and reconnects when it is stored again."""
     assert box.add(engineless, "lost").code == 0
     engineless.ok("deploy", application(repositories / "kept", server()).url, "--name", "kept")
-    engineless.ok("secrets", "rm", KEY, "--yes", "--force")
+    engineless.ok("env", "secrets", "rm", KEY, "--yes", "--force")
     assert engineless.down() == 0
     engineless.up()
     state = list_providers(engineless)["lost"]
@@ -225,7 +227,7 @@ def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     assert httpx.get(engineless.address("kept")).text == "ok\n"
     store_key(engineless, box)
     until(lambda: list_providers(engineless)["lost"]["status"] == "active", "it reconnects")
-    engineless.ok("delete", "kept", "--yes")
+    engineless.ok("apps", "rm", "kept", "--yes")
     assert list_engine_objects(docker_url, "kept") == []
 
 
@@ -252,7 +254,7 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
         until(lambda: list_providers(running)["local-docker"]["status"] == "active", "the engine is found")
         running.ok("retry", "late")
         assert httpx.get(running.address("late")).text == "late\n"
-        running.ok("delete", "late", "--yes")
+        running.ok("apps", "rm", "late", "--yes")
         assert list_engine_objects(docker_url, "late") == []
 
         running.down()
@@ -287,7 +289,7 @@ def store_key(running: NodeProcess, box: TlsEngine) -> None:
 
 
 def store_secret(running: NodeProcess, name: str, value: str) -> None:
-    command = [str(PROGRAMS / "iarnet"), "secrets", "set", name]
+    command = [str(PROGRAMS / "iarnet"), "env", "secrets", "set", name]
     subprocess.run(command, env=running.environment, input=value, text=True, timeout=60, check=True)
 
 

@@ -1,4 +1,4 @@
-"""`iarnet why` and `iarnet simulate` on a real node."""
+"""`iarnet deployments why` and `iarnet providers simulate` on a real node."""
 
 from pathlib import Path
 
@@ -20,27 +20,27 @@ def test_why_and_simulate_describe_what_the_node_does(tmp_path: Path, docker_url
     with run_node(tmp_path / "node", docker_url, **configure_gpus(tmp_path / "devices", 2)) as node:
         source = application(tmp_path / "repository", worker("db", volumes="['data:/data']"))
         node.ok("deploy", source.url, "--name", "explained")
-        assert "db was placed on local-docker" in node.ok("why", "explained").out
+        assert "db was placed on local-docker" in node.ok("deployments", "why", "explained").out
 
         (holder,) = submit(node, describe_script(_WAIT, resources=one_gpu))
         wait_for_output(node, holder, "ready")
-        placed = node.ok("why", holder).out
+        placed = node.ok("tasks", "why", holder).out
         assert all(text in placed for text in ("was placed on local-docker", "granted 1", "not the best fit")), placed
 
         (waiter,) = submit(node, describe_script("true", resources=two_gpus))
         until(lambda: get_task(node, waiter)["message"], "a reason")
-        waiting = node.ok("why", waiter).out
+        waiting = node.ok("tasks", "why", waiter).out
         assert all(text in waiting for text in ("number 1 of 1", "gpu 2 requested", f"preempting {holder}")), waiting
 
         spare = "id=spare,cpu=4,memory=1Gi,gpus=2"
-        loss = node.ok("simulate", "--json", "--lose", "local-docker", "--add", spare).json
+        loss = node.ok("providers", "simulate", "--json", "--lose", "local-docker", "--add", spare).json
         fates = {each["id"]: (each["outcome"], each["target"]) for each in loss["workloads"]}
         assert fates == {"explained": ("waits", ""), holder: ("lost", ""), waiter: ("starts", "spare")}
         assert [volume["key"] for volume in loss["lost_volumes"]] == ["db/data"]
-        unknown = node.cli("simulate", "--lose", "absent")
+        unknown = node.cli("providers", "simulate", "--lose", "absent")
         assert (unknown.code, "'absent' not found" in unknown.err) == (4, True)
 
-        predicted = node.ok("simulate", "--task", "name=urgent,gpus=2,memory=32Mi,priority=5").out
+        predicted = node.ok("providers", "simulate", "--task", "name=urgent,gpus=2,memory=32Mi,priority=5").out
         assert all(text in predicted for text in ("gpu0, gpu1", "Preempted by", "It has no retries.")), predicted
         assert [get_task(node, id)["state"] for id in (holder, waiter)] == ["running", "queued"]
 
@@ -50,6 +50,6 @@ def test_why_and_simulate_describe_what_the_node_does(tmp_path: Path, docker_url
             "failed",
             "succeeded",
         ]
-        assert f"Preempted: {holder}" in node.ok("why", urgent).out
+        assert f"Preempted: {holder}" in node.ok("tasks", "why", urgent).out
         recent = node.api("GET", "/api/v1/placements").raise_for_status().json()["placements"]
         assert [each["id"] for each in recent] == [waiter, urgent, holder, "explained"]

@@ -21,7 +21,7 @@ def test_node_limits(tmp_path: Path, repositories: Path, docker_url: str) -> Non
         listing = " ".join(node.ok("providers", "ls").out.split())
         assert "0.35 192Mi 0.25 cores, 64Mi" in listing
 
-        error = expect_cli_error(node, "scale", "capped", "one=3", code="InsufficientCapacity", status=1)
+        error = expect_cli_error(node, "scale", "-a", "capped", "one=3", code="InsufficientCapacity", status=1)
         assert "cpu 0.75 requested, 0.6 free" in error["message"]
         assert node.api("GET", "/api/v1/apps/capped/settings").json()["values"] == {}
 
@@ -38,8 +38,8 @@ def test_provider_limits(tmp_path: Path, repositories: Path, docker_url: str) ->
     source = application(repositories / "rented", worker("one", resources="{memory: 64Mi}"))
     with run_node(tmp_path / "node", docker_url, IARNET_DOCKER__HOST="none") as node:
         limits = ("--limit", "memory=100Mi", "--limit", "cpu=1.5")
-        node.ok("providers", "add", "box", docker_url, "--config-value", "gateway=false", *limits)
+        node.ok("providers", "create", "box", docker_url, "--config-value", "gateway=false", *limits)
         assert node.api("GET", "/api/v1/providers/box").json()["limits"]["cpu_millis"] == 1500
         node.ok("deploy", source.url, "--name", "rented")
-        error = expect_cli_error(node, "scale", "rented", "one=2", code="InsufficientCapacity", status=1)
+        error = expect_cli_error(node, "scale", "-a", "rented", "one=2", code="InsufficientCapacity", status=1)
         assert "box: memory 128 MiB requested, 100 MiB free" in error["message"]

@@ -32,7 +32,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
 
         controller = start()
         lender = start(
-            IARNET_NETWORK__JOIN_TOKEN=controller.ok("--json", "network", "init").json["token"],
+            IARNET_NETWORK__JOIN_TOKEN=controller.ok("--json", "network", "create").json["token"],
             IARNET_SHARING__IMAGES=IMAGE,
             IARNET_AGENT__REGION="far",
             IARNET_DOCKER__LABELS='{"disk": "ssd"}',
@@ -79,7 +79,7 @@ def test_stateless_component_moves_and_singleton_waits(pair: Pair, repositories:
     assert httpx.get(controller.address(moving)).text == "ok\n"
     until(lambda: get_status(controller, waiting) == "degraded", "cron waits")
     assert f"cron waits for unreachable provider {lender.name}" in controller.ok("status", waiting).out
-    until(lambda: "StopUnconfirmed" in controller.cli("restart", waiting).err, "a restart is refused")
+    until(lambda: "StopUnconfirmed" in controller.cli("apps", "restart", waiting).err, "a restart is refused")
     assert list_providers(controller, waiting) == [lender.name]
     assert "cron may run twice" in controller.ok("deploy", waiting, "--no-fetch", "--force").out
 
@@ -88,15 +88,17 @@ def test_stateless_component_moves_and_singleton_waits(pair: Pair, repositories:
         until(
             lambda app=app: list_providers(controller, app) == [LOCAL_PROVIDER_ID], "the surplus instance is removed"
         )
-        until(lambda app=app: controller.cli("delete", app, "--yes").code == 0, "it is deleted after the healing")
+        until(lambda app=app: controller.cli("apps", "rm", app, "--yes").code == 0, "it is deleted after the healing")
 
 
 def test_evicted_application_moves(pair: Pair, repositories: Path) -> None:
     controller, app = pair.controller, f"evicted-{pair.controller.name}"
     pair.wait_for_status("active")
     deploy_on_lender(pair, application(repositories / "evicted", server()).url, app, "web")
-    [lease] = [each for each in pair.lender.ok("--json", "leases", "ls").json["leases"] if each["app"] == app]
-    pair.lender.ok("leases", "evict", lease["id"], "--yes")
+    [lease] = [
+        each for each in pair.lender.ok("--json", "network", "leases", "ls").json["leases"] if each["app"] == app
+    ]
+    pair.lender.ok("network", "leases", "evict", lease["id"], "--yes")
     until(
         lambda: list_providers(controller, app) == [LOCAL_PROVIDER_ID] and get_status(controller, app) == "running",
         "web moves",

@@ -48,7 +48,7 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
             return node
 
         controller = start()
-        token = controller.ok("--json", "network", "init").json["token"]
+        token = controller.ok("--json", "network", "create").json["token"]
         lender = start(IARNET_NETWORK__JOIN_TOKEN=token, **configure_gpus(tmp_path_factory.mktemp("devices"), 1))
         yield Pair(controller, lender, stack.enter_context(sweeping_client(docker_url, lender.name)), docker_url)
 
@@ -159,7 +159,7 @@ def test_preempted_allocation_stops_its_members_and_returns(pair: Pair) -> None:
         until(lambda a=allocation: get_allocation(borrower, a)["status"] == "pending", "the allocation waits", 120)
         stop(node, urgent)
         until(lambda a=allocation: get_allocation(borrower, a)["status"] == "active", "the allocation returns", 120)
-        borrower.ok("allocations", "release", allocation["allocation_id"])
+        borrower.ok("providers", "allocations", "release", allocation["allocation_id"])
 
 
 def test_gangs_of_two_nodes_wait_as_a_whole_and_start_as_a_whole(pair: Pair) -> None:

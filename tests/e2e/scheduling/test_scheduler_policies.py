@@ -37,7 +37,7 @@ def test_policy_changes_while_running_and_the_lowest_quote_wins(node: ClusterNod
     assert too_low.is_error
     assert "provider quotes 0.5" in too_low.text
 
-    node.ok("scheduler", "set", "cost")
+    node.ok("providers", "policies", "set", "cost")
     assert run_task(node)[0] == "node2"
     assert run_task(node, policy="default")[0] == "local-docker"
 
@@ -45,10 +45,10 @@ def test_policy_changes_while_running_and_the_lowest_quote_wins(node: ClusterNod
     node.kill()
     start_nodes(node)
     wait_for_peer(node)
-    assert "is round-robin, instead of the configured first-fit" in node.ok("scheduler").out
+    assert "is round-robin, instead of the configured first-fit" in node.ok("providers", "policies").out
     assert [run_task(node)[0] for _ in range(3)] == ["node2", "local-docker", "node2"]
 
-    node.ok("scheduler", "reset")
+    node.ok("providers", "policies", "reset")
     assert node.api("GET", "/api/balancing-strategy").json() == {"strategy": "FirstFit"}
 
     source = application(tmp_path / "bidder", worker("web", placement="{max_price: 9}"))

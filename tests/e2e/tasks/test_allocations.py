@@ -37,7 +37,7 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
 
         controller = start()
         lender = start(
-            IARNET_NETWORK__JOIN_TOKEN=controller.ok("--json", "network", "init").json["token"],
+            IARNET_NETWORK__JOIN_TOKEN=controller.ok("--json", "network", "create").json["token"],
             IARNET_SHARING__IMAGES=IMAGE,
             IARNET_SHARING__MAX_ALLOCATION_S=str(_LENDER_LIMIT_S),
             IARNET_SHARING__GPU="1",
@@ -56,7 +56,7 @@ def pair(network: Pair) -> Pair:
 
 
 def allocate(node: NodeProcess, *options: str) -> Any:
-    return node.ok("--json", "allocations", "create", "-m", "100Mi", "--timeout", "3m", *options).json
+    return node.ok("--json", "providers", "allocations", "create", "-m", "100Mi", "--timeout", "3m", *options).json
 
 
 def get_allocation(node: NodeProcess, allocation: Any) -> Any:
@@ -90,7 +90,9 @@ def test_allocation_expires_on_time_across_a_restart(pair: Pair) -> None:
     allocation = allocate(node)
     assert (allocation["status"], allocation["node_name"]) == ("active", node.name)
     competitor = submit_competitor(node)
-    refused = node.cli("allocations", "create", "-m", "100Mi", "--provider", LOCAL_PROVIDER_ID, "--timeout", "1s")
+    refused = node.cli(
+        "providers", "allocations", "create", "-m", "100Mi", "--provider", LOCAL_PROVIDER_ID, "--timeout", "1s"
+    )
     assert (refused.code != 0, "No capacity was found within 1 s" in refused.err) == (True, True), refused.err
     member = ("-m", "64Mi", "--stop-grace-period", "0", "--allocation", allocation["allocation_id"])
     claim = node.ok("--json", "claims", "create", *member, IMAGE, "sleep", "1000").json
@@ -115,7 +117,7 @@ def test_allocation_expires_on_time_across_a_restart(pair: Pair) -> None:
 
 def test_owner_runs_members_in_an_allocation_and_expires_it_without_the_borrower(pair: Pair) -> None:
     borrower, owner = pair.controller, pair.lender
-    allocation = allocate(borrower, "--gpus", "1", "--duration", "24h")
+    allocation = allocate(borrower, "--gpus", "1", "--ttl", "24h")
     granted_at, expires_at = (datetime.fromisoformat(allocation[key]) for key in ("granted_at", "expires_at"))
     assert (allocation["node_name"], expires_at - granted_at) == (owner.name, timedelta(seconds=_LENDER_LIMIT_S))
     assert [grant["device_id"] for grant in allocation["allocated_resources"]["devices"]] == ["gpu0"]
@@ -144,23 +146,25 @@ def test_pool_sums_its_nodes_and_restricts_an_application(pair: Pair, repositori
     node, app = pair.controller, f"pooled-{pair.controller.name}"
     source = application(repositories / "pooled", worker("job", placement="{pool: far}")).url
     assert "Pool 'far' not found" in node.cli("deploy", source, "--name", app).err
-    pool = node.ok("--json", "pools", "create", "far", "--node", node.name, "--node", pair.lender.name).json
+    pool = node.ok(
+        "--json", "providers", "pools", "create", "far", "--node", node.name, "--node", pair.lender.name
+    ).json
     assert (pool["total_resources"]["memory_bytes"], pool["total_resources"]["gpu_millis"]) == (256 * MIB, 1000)
 
-    node.ok("pools", "edit", "far", "--remove", node.name)
+    node.ok("providers", "pools", "set", "far", "--remove-member", node.name)
     node.ok("deploy", source, "--name", app)
     (instance,) = node.api("GET", f"/api/v1/apps/{app}/instances").json()["instances"]
     assert instance["provider_id"] == pair.lender.name
-    assert f"used by {app}/job" in node.cli("pools", "rm", "far", "--yes").err
-    node.ok("delete", app, "--yes")
-    node.ok("pools", "rm", "far", "--yes")
+    assert f"used by {app}/job" in node.cli("providers", "pools", "rm", "far", "--yes").err
+    node.ok("apps", "rm", app, "--yes")
+    node.ok("providers", "pools", "rm", "far", "--yes")
 
 
 def test_allocation_is_released_at_its_owner_and_moves_when_that_is_lost(pair: Pair) -> None:
     borrower, owner = pair.controller, pair.lender
     first = allocate(borrower, "--prefer-model", "llama")
     assert (first["node_name"], get_reserved_mib(owner)) == (owner.name, 100)
-    borrower.ok("allocations", "release", first["allocation_id"])
+    borrower.ok("providers", "allocations", "release", first["allocation_id"])
     assert (get_allocation(borrower, first)["status"], get_reserved_mib(owner)) == ("released", 0)
 
     second = allocate(borrower, "--prefer-model", "llama")

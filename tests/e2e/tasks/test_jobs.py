@@ -1,4 +1,4 @@
-"""Scheduled jobs, one-off commands, `iarnet port-forward` and `iarnet down` on a node with Docker."""
+"""Scheduled jobs, one-off commands, `iarnet apps port-forward` and `iarnet down` on a node with Docker."""
 
 import json
 import signal
@@ -60,7 +60,7 @@ def node(running: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Node
 @pytest.fixture
 def forwarded(node: NodeProcess) -> Iterator[tuple[list[tuple[str, int]], "subprocess.Popen[str]"]]:
     """The local addresses of an open and of a closed port of `web`, and the command that listens there."""
-    command = [str(PROGRAMS / "iarnet"), "--json", "port-forward", "kiosk", "web", ":7000", ":7001"]
+    command = [str(PROGRAMS / "iarnet"), "--json", "apps", "port-forward", "-a", "kiosk", "web", ":7000", ":7001"]
     with subprocess.Popen(
         command, env=node.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
@@ -93,7 +93,7 @@ def get_state(node: NodeProcess, task_id: str) -> str:
 
 
 def start_run(node: NodeProcess, *words: str) -> str:
-    task_id = node.ok("jobs", words[0], "--detach", *words[1:]).out.strip()
+    task_id = node.ok("tasks", "jobs", words[0], "--detach", "-a", *words[1:]).out.strip()
     until(lambda: get_state(node, task_id) == "running", f"{task_id} runs")
     return task_id
 
@@ -101,40 +101,40 @@ def start_run(node: NodeProcess, *words: str) -> str:
 def test_command_has_the_variables_secrets_network_and_volumes_of_its_component(node: NodeProcess) -> None:
     instances = node.instances("kiosk")
     script = 'echo "$GREETING $TOKEN ${#TOKEN}"; wget -qO- db:6000; echo oops >&2; exit 7'
-    done = node.cli("jobs", "run", "kiosk", "web", "--", "sh", "-c", script)
+    done = node.cli("tasks", "jobs", "run", "-a", "kiosk", "web", "--", "sh", "-c", script)
     greeting, token, length, stock = done.out.split()
     assert (done.code, greeting, token, stock) == (7, "hello", "***", "stock"), done.err
     assert int(length) > len(token)
     assert "oops" in done.err
-    assert node.ok("jobs", "run", "kiosk", "db", "cat", "/data/index.html").out == "stock\n"
+    assert node.ok("tasks", "jobs", "run", "-a", "kiosk", "db", "cat", "/data/index.html").out == "stock\n"
     assert "TOKEN" not in json.dumps(list_runs(node, "kiosk")), "every viewer can read a task"
     assert "oops" not in node.ok("logs", "kiosk").out
     assert node.instances("kiosk") == instances
     assert not [name for name in list_engine_objects(node, "kiosk") if "iarnet-job-" in name]
-    assert "Available components: db, web" in node.cli("jobs", "run", "kiosk", "wbe", "true").err
+    assert "Available components: db, web" in node.cli("tasks", "jobs", "run", "-a", "kiosk", "wbe", "true").err
 
 
 def test_failure_and_timeout_are_reported(node: NodeProcess) -> None:
-    done = node.cli("jobs", "trigger", "kiosk", "broken")
+    done = node.cli("tasks", "jobs", "trigger", "-a", "kiosk", "broken")
     assert (done.code, done.out) == (3, "torn\n"), done.err
-    assert node.cli("jobs", "trigger", "kiosk", "slow").code == 124
+    assert node.cli("tasks", "jobs", "trigger", "-a", "kiosk", "slow").code == 124
     events = node.api("GET", "/api/v1/apps/kiosk/events").json()["events"]
     assert sorted(each["data"]["job"] for each in events if each["kind"] == "job.failed") == ["broken", "slow"]
-    assert "timed_out" in node.ok("jobs", "history", "kiosk", "slow").out
+    assert "timed_out" in node.ok("tasks", "jobs", "history", "-a", "kiosk", "slow").out
 
     instances = node.instances("kiosk")
     node.ok("deploy", "kiosk", "--set", "web.schedules.broken.command=true")
     assert node.instances("kiosk") == instances
     for _ in range(2):
-        node.ok("jobs", "trigger", "kiosk", "broken")
-    assert node.ok("events", "kiosk").out.count("of job broken succeeded") == 1
+        node.ok("tasks", "jobs", "trigger", "-a", "kiosk", "broken")
+    assert node.ok("apps", "events", "kiosk").out.count("of job broken succeeded") == 1
 
 
 def test_invalid_cron_expression_changes_nothing(node: NodeProcess) -> None:
     refused = node.cli("deploy", "kiosk", "--set", "web.schedules.slow.cron=61 * * * *")
     assert refused.code != 0
     assert "bad minute" in refused.err
-    assert {job["cron"] for job in node.ok("--json", "jobs", "kiosk").json["jobs"]} == {NEVER}
+    assert {job["cron"] for job in node.ok("--json", "tasks", "jobs", "ls", "kiosk").json["jobs"]} == {NEVER}
 
 
 def test_port_is_forwarded_with_half_close(forwarded: tuple[list[tuple[str, int]], "subprocess.Popen[str]"]) -> None:
@@ -155,29 +155,29 @@ def test_run_outlives_a_change_unless_it_shares_volumes_and_ends_with_its_applic
         start_run(node, "trigger", "kiosk", "endless"),
         start_run(node, "run", "kiosk", "db", "sleep", "600"),
     )
-    assert "RunOverlap" in node.cli("jobs", "trigger", "kiosk", "endless").err
-    node.ok("jobs", "pause", "kiosk", "slow")
-    node.ok("reconcile")
+    assert "RunOverlap" in node.cli("tasks", "jobs", "trigger", "-a", "kiosk", "endless").err
+    node.ok("tasks", "jobs", "pause", "-a", "kiosk", "slow")
+    node.ok("node", "reconcile")
     assert (get_state(node, endless), get_state(node, on_volume)) == ("running", "running")
-    node.ok("restart", "kiosk")
+    node.ok("apps", "restart", "kiosk")
     assert (get_state(node, endless), get_state(node, on_volume)) == ("running", "stopped")
     active = {"job-schedule.reports.report", "job-schedule.kiosk.broken", "job-schedule.kiosk.endless"}
     until(lambda: list_schedule_ids(node) == active, "Temporal has the active schedules")
 
-    node.ok("stop", "kiosk")
+    node.ok("apps", "stop", "kiosk")
     assert get_state(node, endless) == "stopped"
     assert not list_engine_objects(node, "kiosk")
-    assert [job["status"] for job in node.ok("--json", "jobs", "kiosk").json["jobs"]] == [
+    assert [job["status"] for job in node.ok("--json", "tasks", "jobs", "ls", "kiosk").json["jobs"]] == [
         "stopped",
         "stopped",
         "paused",
     ]
-    assert "is not running" in node.cli("jobs", "trigger", "kiosk", "broken").err
-    assert "is not running" in node.cli("port-forward", "kiosk", "web", ":7000").err
+    assert "is not running" in node.cli("tasks", "jobs", "trigger", "-a", "kiosk", "broken").err
+    assert "is not running" in node.cli("apps", "port-forward", "-a", "kiosk", "web", ":7000").err
     until(
         lambda: list_schedule_ids(node) == {"job-schedule.reports.report"}, "a stopped application has no schedules"
     )
-    node.ok("delete", "kiosk", "--yes", "--delete-data")
+    node.ok("apps", "rm", "kiosk", "--yes", "--delete-data")
     assert node.api("GET", f"/api/v1/tasks/{endless}").status_code == 404
 
 
@@ -187,9 +187,9 @@ def test_component_without_replicas_is_built_and_runs_its_own_command(node: Node
     source = repository(tmp_path / "billing", render_DOT_yaml=blueprint, Dockerfile=dockerfile)
     node.ok("deploy", source.url, "--name", "billing")
     assert node.instances("billing") == {}
-    assert node.ok("jobs", "trigger", "billing", "invoices").out == "invoices sent\n"
-    assert node.ok("jobs", "run", "billing", "invoices", "basename", "/a/b").out == "b\n"
-    node.ok("delete", "billing", "--yes")
+    assert node.ok("tasks", "jobs", "trigger", "-a", "billing", "invoices").out == "invoices sent\n"
+    assert node.ok("tasks", "jobs", "run", "-a", "billing", "invoices", "basename", "/a/b").out == "b\n"
+    node.ok("apps", "rm", "billing", "--yes")
     assert not list_engine_objects(node, "billing")
 
 
@@ -213,7 +213,7 @@ def test_job_runs_once_per_tick_across_a_restart(node: NodeProcess) -> None:
     extra = ("--type", "ScheduledJob", "--task-queue", "iarnet", "--input", '{"app": "reports", "name": "report"}')
     assert node.temporal("workflow", "execute", *extra).code == 0
     until(lambda: missed in list_ticks(), "the missed tick has run", 120)
-    node.ok("jobs", "pause", "reports", "report")
+    node.ok("tasks", "jobs", "pause", "-a", "reports", "report")
     until(lambda: all(run["finished_at"] for run in list_runs(node, "reports")), "all runs have finished")
 
     ticks = list_ticks()

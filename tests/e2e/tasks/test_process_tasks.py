@@ -135,7 +135,9 @@ def test_peer_runs_processes_only_after_its_owner_turns_that_on(start_node: Star
         return {name: find_free_address() for name in addresses} | {"IARNET_GOSSIP__PRESET": "local"}
 
     borrower = start_node(**listen(), IARNET_TASKS__PROCESS__ENABLED="false")
-    owner = start_node(**listen(), IARNET_NETWORK__JOIN_TOKEN=borrower.ok("--json", "network", "init").json["token"])
+    owner = start_node(
+        **listen(), IARNET_NETWORK__JOIN_TOKEN=borrower.ok("--json", "network", "create").json["token"]
+    )
     wait_for_provider(owner, "local-process")
     until(lambda: owner.name in borrower.ok("providers", "ls").out, "the owner's engine is advertised", 120)
     refused = borrower.api("POST", "/api/v1/tasks", {"tasks": [describe_process("true")]})

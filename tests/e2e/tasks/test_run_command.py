@@ -151,7 +151,7 @@ def test_task_file_and_template_of_the_guide_run(node: NodeProcess, tmp_path: Pa
     pipeline, template, *_ = re.findall(r"```yaml\n(.*?)```", _HOW_TO.read_text(), re.DOTALL)
     (tmp_path / "pipeline.yaml").write_text(pipeline)
     (tmp_path / "greet.yaml").write_text(template)
-    lines = node.ok("tasks", "submit", str(tmp_path / "pipeline.yaml")).out.splitlines()
+    lines = node.ok("tasks", "create", str(tmp_path / "pipeline.yaml")).out.splitlines()
     assert sorted(lines) == [*(f"extract[{n}] | part {n}" for n in range(3)), "report | done"]
     node.ok("tasks", "templates", "set", "greet", str(tmp_path / "greet.yaml"))
     words = ("run", "--json", "--idempotency-key", "once", "--template", "greet", "--param", "who=$(id); x")

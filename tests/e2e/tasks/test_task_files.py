@@ -115,6 +115,6 @@ def test_documented_pipeline_passes_its_files(node: NodeProcess, tmp_path: Path)
     section = _HOW_TO.read_text().partition("## Pass files in and out")[2]
     (tmp_path / "count.yaml").write_text(section.partition("```yaml\n")[2].partition("```")[0])
     (tmp_path / "book.txt").write_text("a b\nc\nd e f\n")
-    node.ok("tasks", "submit", f"{tmp_path}/count.yaml", "--output", f"{tmp_path}/results")
+    node.ok("tasks", "create", f"{tmp_path}/count.yaml", "--output", f"{tmp_path}/results")
     assert (tmp_path / "results/total/words").read_text() == "6\n"
     assert sorted(each.name for each in (tmp_path / "results/split").iterdir()) == ["0", "1"]

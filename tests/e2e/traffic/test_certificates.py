@@ -76,13 +76,13 @@ async def acme_node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -
 def minted(acme_node: AcmeNode, tmp_path_factory: pytest.TempPathFactory) -> None:
     source = application(tmp_path_factory.mktemp("repository") / "minted", server(publish="false"))
     acme_node.node.ok("deploy", source.url, "--name", "minted")
-    added = acme_node.node.ok("domains", "add", HOST, "minted", "web", "--acme")
+    added = acme_node.node.ok("domains", "create", "-a", "minted", HOST, "web", "--acme")
     assert added.out.strip().endswith("ready")
 
 
 async def test_failed_issuance_is_reported_and_isolated(acme_node: AcmeNode, minted: None) -> None:
     await acme_node.pebble.break_dns(LOST)
-    refused = acme_node.node.cli("domains", "add", LOST, "minted", "web", "--acme")
+    refused = acme_node.node.cli("domains", "create", "-a", "minted", LOST, "web", "--acme")
     assert refused.code != 0
     assert LOST in refused.err
     assert "The domain must resolve to this machine" in refused.err
@@ -106,9 +106,9 @@ async def test_restarted_node_restarts_missing_certificate_watch(acme_node: Acme
 
 
 async def test_deleting_application_removes_domains_and_keys(acme_node: AcmeNode, minted: None) -> None:
-    acme_node.node.ok("delete", "minted", "--yes")
+    acme_node.node.ok("apps", "rm", "minted", "--yes")
     until(lambda: acme_node.watch(HOST).endswith("COMPLETED"), "its watch has ended")
     assert acme_node.domain(HOST) is None
-    kept = json.loads(acme_node.node.ok("secrets", "ls", "--json").out)["names"]
+    kept = json.loads(acme_node.node.ok("env", "secrets", "ls", "--json").out)["names"]
     assert [name for name in kept if name.startswith(f"tls/{HOST}")] == []
     assert any(name.startswith("acme/") for name in kept)

@@ -108,7 +108,7 @@ def sites(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator
             node.extra["IARNET_NETWORK__ADVERTISE_ADDR"] = f"{node.host.ip}:{PEER_PORT}"
         start_network(hub, peer)
         engine.wait_until_up()
-        hub.ok("providers", "add", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
+        hub.ok("providers", "create", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
         engines = {"local-docker": hub.engine, "peer": peer.engine, "box": engine}
 
         def list_active() -> set[str]:
@@ -148,7 +148,7 @@ def deploy_with_preview(hub: ClusterNode, directory: Path, provider: str) -> tup
     source = application(directory, server(**place(provider)), build_prober(provider))
     assert "may reach" not in hub.ok("deploy", source.url, "--name", directory.name).out
     source.create_branch("new")
-    hub.ok("previews", "create", directory.name, "new")
+    hub.ok("environments", "previews", "create", "-a", directory.name, "new")
     return directory.name, PreviewSource(branch="new").derive_names(directory.name)[1]
 
 
@@ -162,13 +162,13 @@ def test_workloads_and_previews_are_restricted_from_their_start(sites: Sites, tm
     task = hub.ok("run", "--provider", provider, IMAGE, "sh", "-c", build_probe())
     assert parse_probes(task.out) == [expected]
 
-    hub.ok("resources", "register", f"lan-{provider}", f"http://{PRIVATE}:{PORT}")
-    hub.ok("resources", "bind", f"lan-{provider}", preview)
-    run = ("exec",) if provider == "peer" else ("jobs", "run")  # a peer runs no jobs
-    job = hub.ok(*run, preview, "client", "sh", "-c", build_probe(own="web:8080", bridge=f"web:{PORT}"))
+    hub.ok("resources", "import", f"lan-{provider}", f"http://{PRIVATE}:{PORT}")
+    hub.ok("resources", "bind", "-a", preview, f"lan-{provider}")
+    run = ("exec",) if provider == "peer" else ("tasks", "jobs", "run")  # a peer runs no jobs
+    job = hub.ok(*run, "-a", preview, "client", "sh", "-c", build_probe(own="web:8080", bridge=f"web:{PORT}"))
     assert parse_probes(job.out) == [FOR_PREVIEWS | {"own", "private"}]
     for name in (preview, app):
-        hub.ok("delete", name, "--yes")
+        hub.ok("apps", "rm", name, "--yes")
 
 
 def test_restrictions_hold_after_an_engines_host_restarts(sites: Sites, tmp_path: Path) -> None:
@@ -183,7 +183,7 @@ def test_restrictions_hold_after_an_engines_host_restarts(sites: Sites, tmp_path
     engine.wait_until_up()
     assert [read_probes(engine, app, 2)[-1] for app in apps] == [BY_DEFAULT, FOR_PREVIEWS]
     for name in reversed(apps):
-        hub.ok("delete", name, "--yes")
+        hub.ok("apps", "rm", name, "--yes")
 
 
 def test_build_cannot_reach_metadata(sites: Sites, tmp_path: Path) -> None:

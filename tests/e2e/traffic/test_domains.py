@@ -64,9 +64,12 @@ def test_domain_keeps_serving_through_deployment_and_node_restart(running: NodeP
     source = application(repositories / "named", server(command=greeting("one"), publish="false"))
     running.ok("deploy", source.url, "--name", "named")
     url = f"https://named.localhost:{HTTPS_PORT}"
-    assert f"{url} -> named/web:8080: ready" in running.ok("domains", "add", "named.localhost", "named", "web").out
+    assert (
+        f"{url} -> named/web:8080: ready"
+        in running.ok("domains", "create", "-a", "named", "named.localhost", "web").out
+    )
     assert f"{url} -> web  ready" in running.ok("status", "named").out
-    with Browser(running.ok("ca").out) as browser:
+    with Browser(running.ok("domains", "ca").out) as browser:
         answer = browser.get("named.localhost")
         assert (answer.text.strip(), answer.http_version) == ("one", "HTTP/2")
         moved = browser.get("named.localhost", "/a?b=c", tls=False)
@@ -111,26 +114,26 @@ def test_uploaded_certificate_is_validated_and_replaced_without_closing_connecti
 
     files = ("--cert", str(chain), "--key", str(key))
     give("www.example.org")
-    wrong = running.cli("domains", "add", "filed.example.org", "filed", "web", *files)
+    wrong = running.cli("domains", "create", "-a", "filed", "filed.example.org", "web", *files)
     assert wrong.code == 3
     assert "InvalidCertificate" in wrong.err
     assert "www.example.org" in wrong.err
     first = give("filed.example.org")
-    running.ok("domains", "add", "filed.example.org", "filed", "web", *files)
+    running.ok("domains", "create", "-a", "filed", "filed.example.org", "web", *files)
     with Browser(signer.pem) as open_before, Browser(signer.pem) as later:
         assert open_before.peer_certificate("filed.example.org") == first
         second = give("*.example.org")
-        running.ok("domains", "add", "filed.example.org", "filed", "web", *files, "--replace")
+        running.ok("domains", "create", "-a", "filed", "filed.example.org", "web", *files, "--replace")
         assert later.peer_certificate("filed.example.org") == second
         assert open_before.peer_certificate("filed.example.org") == first, "its connection was left alone"
-    assert "uploaded" in running.ok("domains", "filed").out
+    assert "uploaded" in running.ok("domains", "ls", "filed").out
 
 
 @pytest.mark.slow
 def test_busy_ingress_port_is_reported_and_isolated(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "held", server(command=greeting("held")))
     running.ok("deploy", source.url, "--name", "held")
-    add = ("domains", "add", "held.localhost", "held", "web", "--http-only")
+    add = ("domains", "create", "-a", "held", "held.localhost", "web", "--http-only")
     with socket.create_server(("0.0.0.0", HTTP_PORT)):
         refused = running.cli(*add)
         assert refused.code == 1

@@ -91,7 +91,7 @@ def sites(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator
         hub.name, hidden.name = "hub", "hidden"
         start_network(hub, hidden)
         engine.wait_until_up()
-        hub.ok("providers", "add", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
+        hub.ok("providers", "create", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
         yield Sites(hub, hidden, engine, office, cluster.internet.add_host())
 
 
@@ -151,7 +151,7 @@ def can_fetch(engine: Engine, app: str, component: str, address: str) -> bool:
 
 
 def list_states(hub: ClusterNode, app: str) -> list[str]:
-    return [rule["state"] for rule in hub.ok("firewall", "ls", app, "--json").json["rules"]]
+    return [rule["state"] for rule in hub.ok("services", "firewall", "ls", app, "--json").json["rules"]]
 
 
 def restart_node(hub: ClusterNode) -> None:
@@ -170,7 +170,7 @@ def test_restriction_covers_every_protocol_and_domain(sites: Sites, tmp_path: Pa
     hub, app = sites.hub, f"guarded-{provider}"
     components = server(**place(provider)), server("raw", ports="[8080/tcp]", **place(provider)), build_echo(provider)
     hub.ok("deploy", application(tmp_path / app, *components).url, "--name", app)
-    hub.ok("domains", "add", domain := f"{app}.example.org", app, "web", "--http-only")
+    hub.ok("domains", "create", "-a", app, domain := f"{app}.example.org", "web", "--http-only")
     addresses = find_addresses(hub, app)
     ingress = (addresses["web"][0], HTTP_PORT)
 
@@ -183,7 +183,7 @@ def test_restriction_covers_every_protocol_and_domain(sites: Sites, tmp_path: Pa
         assert probe(sites.stranger) == (0, 0, 403, False)
 
     until(lambda: probe(sites.stranger) == (200, 200, 200, True), "everyone is admitted")
-    assert "(enforced)" in hub.ok("firewall", "restrict", app, "--source", sites.office.ip).out
+    assert "(enforced)" in hub.ok("services", "firewall", "restrict", app, "--source", sites.office.ip).out
     assert_restricted()
     if provider == "hidden":  # the owner's own listener, which only its side of the NAT reaches
         first, last = sites.hidden.environment["IARNET_DOCKER__PUBLISH_PORTS"].split("-")
@@ -194,9 +194,9 @@ def test_restriction_covers_every_protocol_and_domain(sites: Sites, tmp_path: Pa
         hub.ok("deploy", app, "--set=web.env.VERSION=2")
         restart_node(hub)
         assert_restricted()
-    hub.ok("firewall", "rm", app, "restrict-sources", "--yes")
+    hub.ok("services", "firewall", "rm", "-a", app, "restrict-sources", "--yes")
     until(lambda: probe(sites.stranger) == (200, 200, 200, True), "everyone is admitted again")
-    hub.ok("delete", app, "--yes")
+    hub.ok("apps", "rm", app, "--yes")
 
 
 @pytest.mark.parametrize("provider", ["local-docker", "hidden", "box"])
@@ -222,10 +222,10 @@ def test_denied_egress_leaves_components_and_published_ports(sites: Sites, tmp_p
 
     with serve_http(engine.host):
         until(lambda: list_reachable() == outside, "everything is reached")
-    assert "(enforced)" in hub.ok("firewall", "deny-egress", app).out
+    assert "(enforced)" in hub.ok("services", "firewall", "deny-egress", app).out
     assert_sealed()
     if provider == "local-docker":
-        hub.ok("stop", app)
+        hub.ok("apps", "stop", app)
         assert list_states(hub, app) == ["inactive"]
         hub.ok("deploy", app)
         assert_sealed()
@@ -234,9 +234,9 @@ def test_denied_egress_leaves_components_and_published_ports(sites: Sites, tmp_p
         hub.host.run("tc", "qdisc", "del", "dev", bridge, "ingress")  # a real restart loses it with the bridge
         hub.restart_host()
         assert_sealed()
-    hub.ok("firewall", "rm", app, "deny-egress", "--yes")
+    hub.ok("services", "firewall", "rm", "-a", app, "deny-egress", "--yes")
     until(lambda: can_fetch(engine, app, "client", outside[0]), "the outside is reached again")
-    hub.ok("delete", app, "--yes")
+    hub.ok("apps", "rm", app, "--yes")
 
 
 @pytest.mark.parametrize("provider", ["local-docker", "hidden", "box"])
@@ -248,8 +248,8 @@ def test_only_the_allowed_application_reaches_a_port(sites: Sites, tmp_path: Pat
     hub.ok("deploy", application(tmp_path / target, private).url, "--name", target)
     for app in (source, other):
         hub.ok("deploy", client.url, "--name", app)
-    hub.ok("firewall", "deny-egress", source)
-    printed = hub.ok("firewall", "allow", target, "web", "--from", source).out
+    hub.ok("services", "firewall", "deny-egress", source)
+    printed = hub.ok("services", "firewall", "allow", "-a", target, "web", "--from", source).out
     address = printed.split()[-1].removesuffix(".")
     port = address.partition(":")[2]
 
@@ -262,26 +262,26 @@ def test_only_the_allowed_application_reaches_a_port(sites: Sites, tmp_path: Pat
     assert "(enforced)" in printed
     assert_connected()
     if provider == "local-docker":
-        hub.ok("stop", source)
+        hub.ok("apps", "stop", source)
         hub.ok("deploy", target, "--set=web.env.VERSION=2")
         hub.ok("deploy", source)
         restart_node(hub)
         assert_connected()
-        hub.ok("firewall", "rm", target, f"allow-app.{source}.web.8080", "--yes")
+        hub.ok("services", "firewall", "rm", "-a", target, f"allow-app.{source}.web.8080", "--yes")
         until(lambda: not can_fetch(engine, source, "client", address), "the listener is closed")
-        assert address in hub.ok("firewall", "allow", target, "web", "--from", source).out
-    hub.ok("delete", source, "--yes")
+        assert address in hub.ok("services", "firewall", "allow", "-a", target, "web", "--from", source).out
+    hub.ok("apps", "rm", source, "--yes")
     assert list_states(hub, target) == []
     hub.ok("deploy", client.url, "--name", source)
     assert not can_fetch(engine, source, "client", address)
     if provider == "local-docker":
         hub.ok("deploy", other, "--set=client.placement.provider=box")
-        hub.cli("firewall", "allow", target, "web", "--from", other)  # it may still be pending
-        (rule,) = hub.ok("firewall", "ls", target, "--json").json["rules"]
+        hub.cli("services", "firewall", "allow", "-a", target, "web", "--from", other)  # it may still be pending
+        (rule,) = hub.ok("services", "firewall", "ls", target, "--json").json["rules"]
         until(lambda: can_fetch(sites.box, other, "client", rule["address"]), "the tunnel leads to the target")
         until(lambda: hub.api("GET", f"/api/v1/apps/{target}").json()["status"] == "running", "its change has ended")
     for app in (target, source, other):
-        hub.ok("delete", app, "--yes")
+        hub.ok("apps", "rm", app, "--yes")
 
 
 def read_token_buckets(engine: Engine, container: str) -> list[Any]:
@@ -320,7 +320,7 @@ def test_bandwidth_is_limited_in_both_directions(sites: Sites, tmp_path: Path, p
         assert not is_limited(engine, container)
         hub.up()
         until(lambda: is_limited(engine, container), "a restart without the node is throttled")
-    hub.ok("delete", app, "--yes")
+    hub.ok("apps", "rm", app, "--yes")
 
 
 def test_task_is_throttled(sites: Sites) -> None:

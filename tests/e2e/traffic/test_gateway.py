@@ -97,7 +97,7 @@ def envoy(node: NodeProcess) -> psutil.Process:
 def test_idle_envoy_stops_with_a_node_that_has_crashed_before(tmp_path: Path, docker_url: str) -> None:
     with run_node(tmp_path / "node", docker_url) as node:
         node.ok("deploy", application(tmp_path / "idle", server()).url, "--name", "idle-envoy")
-        node.ok("delete", "idle-envoy", "--yes")
+        node.ok("apps", "rm", "idle-envoy", "--yes")
         process = envoy(node)
         node.kill()
         node.up()
@@ -124,7 +124,9 @@ def test_routes_survive_removal_of_their_backends(
     old = server("old", greeting("old"), publish="false")
     source = application(repositories / "ways", server(command=greeting("one")), old)
     running.ok("deploy", source.url, "--name", "ways")
-    running.ok("routes", "add", "ways", "web", "--id", "ways-split", "--to", "web@1=50", "--to", "old=50")
+    running.ok(
+        "domains", "routes", "create", "-a", "ways", "web", "--id", "ways-split", "--to", "web@1=50", "--to", "old=50"
+    )
     with generate_load(published_port(running, "ways")) as users:
         until(lambda: set(users.answers) == {"one", "old"}, "both answer")
         source.write("iarnet.yaml", render_manifest(server(command=greeting("two", late=1)))).commit()
@@ -134,12 +136,14 @@ def test_routes_survive_removal_of_their_backends(
     assert users.failures == []
     expected_note = "no HTTP backend is available for old:8080"
     assert [note for note in planned["notes"] if note.startswith(f"route ways-split: {expected_note}")]
-    added = next(r for r in running.ok("routes", "ways", "--json").json["routes"] if r["id"] == "ways-split")
+    added = next(
+        r for r in running.ok("domains", "routes", "ls", "ways", "--json").json["routes"] if r["id"] == "ways-split"
+    )
     assert added["notes"][1].startswith(expected_note)
     before = containers(engine, "ways")
     running.ok("deploy", "ways", "--set", "web.limits.requests=7")
     assert containers(engine, "ways") == before, "no instance knows of limits"
-    derived = next(r for r in running.ok("routes", "ways", "--json").json["routes"] if r["derived"])
+    derived = next(r for r in running.ok("domains", "routes", "ls", "ways", "--json").json["routes"] if r["derived"])
     assert derived["limits"]["requests"] == 7
 
 

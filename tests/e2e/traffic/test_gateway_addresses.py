@@ -70,7 +70,7 @@ def test_port_used_on_the_host_is_reached_directly(
         done = running.ok("deploy", source.url, "--name", "strange")
         assert "red is reached directly" in done.out + done.err
         until(lambda: count_log_lines(engine, "iarnet-strange-ask-r1-0")["hello"], "it is reached")
-    running.ok("delete", "strange", "--yes")
+    running.ok("apps", "rm", "strange", "--yes")
 
 
 def test_components_with_same_port_get_separate_addresses(
@@ -98,7 +98,7 @@ def test_components_with_same_port_get_separate_addresses(
         assert call_from(engine, client_name, listens[name]) == word
         assert "Connection refused" in call_from(engine, "iarnet-stranger-ask-r1-0", listens[name])
 
-    running.ok("delete", "clash", "--yes")
+    running.ok("apps", "rm", "clash", "--yes")
     assert list_engine_objects(running.docker_url, "clash") == []
 
 
@@ -115,7 +115,7 @@ def test_component_keeps_its_address_when_others_come_and_go(
         running.ok("deploy", "moves")
     for name, word in (("red", "one"), ("blue", "two"), ("green", "three")):
         assert call_from(engine, client_name, f"{name}:5432") == word
-    running.ok("delete", "moves", "--yes")
+    running.ok("apps", "rm", "moves", "--yes")
     assert list_engine_objects(running.docker_url, "moves") == []
 
 
@@ -143,7 +143,7 @@ def test_reverse_proxy_reaches_many_components_on_one_port(
         assert [http.get(f"/{name}/").text.strip() for name in names] == names
         assert {http.get("/").text.strip() for _ in range(20)} == {"site1", "site17"}
     assert len(engine.networks(filters={"label": "iarnet.app=proxied"})) == 1
-    running.ok("delete", "proxied", "--yes")
+    running.ok("apps", "rm", "proxied", "--yes")
 
 
 def test_addresses_survive_a_pruned_network(
@@ -163,7 +163,7 @@ def test_addresses_survive_a_pruned_network(
     assert after["Id"] != before["Id"]
     for name, word in (("red", "one"), ("blue", "two")):
         until(partial(responds_with, engine, "iarnet-rebridged-red-r1-0", f"{name}:5432", word), f"{name} answers")
-    until(lambda: running.cli("delete", "rebridged", "--yes").code == 0, "it is deleted")
+    until(lambda: running.cli("apps", "rm", "rebridged", "--yes").code == 0, "it is deleted")
 
 
 FORGE = """
@@ -206,7 +206,7 @@ def test_forged_source_address_from_another_bridge_is_ignored(
     for route in running.api("GET", "/api/v1/communication/routes?app=sinks").json()["routes"]:
         until(partial(has_received, route["component"], route["listens"].partition(":")[0]), "a datagram arrives")
     assert [set(count_log_lines(engine, f"iarnet-sinks-{name}-r1-0")) for name in names] == [{"inside"}] * 2
-    running.ok("delete", "sinks", "--yes")
+    running.ok("apps", "rm", "sinks", "--yes")
 
 
 def test_undeclared_ports_are_reachable(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
@@ -224,4 +224,4 @@ def test_undeclared_ports_are_reachable(running: NodeProcess, repositories: Path
     engine.exec_start(late, detach=True)
     until(partial(responds_with, engine, "iarnet-undeclared-ask-r1-0", "mail:7002", "late"), "it answers")
     running.ok("status", "undeclared")
-    running.ok("delete", "undeclared", "--yes")
+    running.ok("apps", "rm", "undeclared", "--yes")

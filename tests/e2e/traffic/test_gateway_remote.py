@@ -76,7 +76,7 @@ def test_remote_gateway_loses_no_request_on_deploy_or_node_restart(
     assert gateway(engine, node) == first_gateway, "it was the same all the time"
     counted = 'iarnet_requests_total{app="overseas",code_class="2xx",component="web"}'
     assert counted in node.api("GET", "/metrics").text
-    node.ok("delete", "overseas", "--yes")
+    node.ok("apps", "rm", "overseas", "--yes")
     assert containers(engine, "overseas") == {}
     node.ok("providers", "rm", "far", "--yes")
     assert engine.containers(all=True, filters={"label": f"iarnet.owner={node.owner}"}) == []
@@ -98,5 +98,5 @@ def test_components_on_a_remote_engine_have_their_own_addresses(
     for name in names:
         request = ("wget", "-q", "-O", "-", "--header", "Host: other", f"http://{name}:8080/")
         assert exec_output(engine, client, *request).strip() == name
-    node.ok("delete", "abroad", "--yes")
+    node.ok("apps", "rm", "abroad", "--yes")
     assert engine.containers(all=True, filters={"name": f"iarnet-route.{node.owner}"}) == []

@@ -35,7 +35,7 @@ class Site:
         return {"image": self.image, "command": ["sh", "-c", script], "expose": ["8080"], "mem_limit": "64m", **more}
 
     def run(self, app: str, component: str, *command: str) -> str:
-        return self.node.ok("exec", app, component, "--", *command).out.strip()
+        return self.node.ok("exec", "-a", app, component, "--", *command).out.strip()
 
     def list_objects(self, app: str) -> list[str]:
         found = self.kube.get(TRAFFIC_KINDS, "-n", self.namespace, "-l", f"iarnet.app={app},iarnet.traffic")["items"]
@@ -90,21 +90,21 @@ def test_applications_with_the_same_component_names_stay_apart(site: Site, tmp_p
         assert not [line for line in environment if "_SERVICE_HOST" in line and not line.startswith("KUBERNETES")]
 
     address = node.address("north")
-    node.ok("stop", "north")
+    node.ok("apps", "stop", "north")
     assert site.list_objects("north") == []
-    node.ok("start", "north")
+    node.ok("apps", "start", "north")
     assert node.address("north") == address
     until(lambda: fetch(address) == "web", "the address answers again")
 
-    node.ok("domains", "add", "north.localhost", "north", "web")
+    node.ok("domains", "create", "-a", "north", "north.localhost", "web")
     assert {"Ingress", "Secret"} <= {*site.list_objects("north")}
     domain = node.api("GET", "/api/v1/communication/domains").json()["domains"][0]
     assert (domain["state"], domain["url"]) == ("ready", "https://north.localhost")
-    assert "do not support routes" in node.cli("routes", "add", "north", "web", "--to", "api").err
-    assert "no traffic statistics" in node.ok("routes", "ls", "north").err
+    assert "do not support routes" in node.cli("domains", "routes", "create", "-a", "north", "web", "--to", "api").err
+    assert "no traffic statistics" in node.ok("domains", "routes", "ls", "north").err
 
     for app in apis:
-        node.ok("delete", app, "--yes")
+        node.ok("apps", "rm", app, "--yes")
         assert site.list_objects(app) == []
 
 
@@ -126,7 +126,7 @@ def test_updates_and_rollbacks_lose_no_request(site: Site, tmp_path: Path) -> No
         assert fetch(address) == "one"
     assert load.failures == []
     assert load.answers.keys() == {"one", "two"}
-    node.ok("scale", "steady", "web=1")
+    node.ok("scale", "-a", "steady", "web=1")
     assert "PodDisruptionBudget" not in site.list_objects("steady")
-    node.ok("delete", "steady", "--yes")
+    node.ok("apps", "rm", "steady", "--yes")
     assert site.list_objects("steady") == []

@@ -147,7 +147,7 @@ def test_no_protocol_loses_a_request_when_its_server_is_replaced(
             drained = while_draining(received[name], f"two{more}")
             assert set(drained) == {f"one{more}"}, f"{name} stays with who has begun it"
             assert len(drained) > MIN_DRAINED_MESSAGES, f"{name} ends no sooner than it must"
-    running.ok("delete", "protocols", "--yes")
+    running.ok("apps", "rm", "protocols", "--yes")
 
 
 def while_draining(results: list[tuple[str, str]], newer: str) -> list[str]:

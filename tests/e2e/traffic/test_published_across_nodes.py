@@ -61,7 +61,7 @@ def sites(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator
         hub.name, hidden.name = "hub", "hidden"
         start_network(hub, hidden)
         engine.wait_until_up()
-        hub.ok("providers", "add", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
+        hub.ok("providers", "create", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
         until(lambda: "hidden" in hub.ok("providers").out, "the peer's provider is listed")
         yield Sites(hub, hidden, box)
 
@@ -83,13 +83,13 @@ def test_every_protocol_crosses_nat_and_reaches_a_remote_docker_host(sites: Site
     with run_client(sites.box, hub, app, tmp_path / "client.log") as read_output:
         expect_answers(read_output, "one")
 
-    hub.ok("stop", app)
+    hub.ok("apps", "stop", app)
     source.write("iarnet.yaml", render_manifest(*place("two", servers="box", client="hidden"))).commit()
     hub.ok("deploy", app)
     assert hub.list_containers(app) == []
     assert httpx.URL(hub.address(app, "web")).host == sites.box.ip
     expect_answers(partial(read_client_log, sites.hidden, app), "two")
-    hub.ok("delete", app, "--yes")
+    hub.ok("apps", "rm", app, "--yes")
 
 
 def test_component_behind_nat_has_a_working_address_and_domain(sites: Sites, tmp_path: Path) -> None:
@@ -102,13 +102,13 @@ def test_component_behind_nat_has_a_working_address_and_domain(sites: Sites, tmp
         assert url in output
         assert [text for text in ("cannot reach", "does not answer", sites.hidden.host.ip) if text in output] == []
     assert (hub.list_containers(app), hub.get(url).text) == ([], "afar\n")
-    assert hub.ok("exec", app, "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
-    hub.ok("reconcile")
+    assert hub.ok("exec", "-a", app, "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
+    hub.ok("node", "reconcile")
     assert hub.get(url).text == "afar\n"
 
-    hub.ok("domains", "add", "plain.example.org", app, "web", "--http-only")
-    hub.ok("domains", "add", "secure.localhost", app, "web")
-    trusted = ssl.create_default_context(cadata=hub.ok("ca").out)
+    hub.ok("domains", "create", "-a", app, "plain.example.org", "web", "--http-only")
+    hub.ok("domains", "create", "-a", app, "secure.localhost", "web")
+    trusted = ssl.create_default_context(cadata=hub.ok("domains", "ca").out)
     with sites.box.enter(), httpx.Client(verify=trusted, trust_env=False, timeout=30) as browser:
         for scheme, name, port in (
             ("http", "plain.example.org", HTTP_PORT),
@@ -120,7 +120,7 @@ def test_component_behind_nat_has_a_working_address_and_domain(sites: Sites, tmp
     hub.ok("deploy", app, "--set=web.placement.provider=box")
     assert httpx.URL(hub.address(app)).host == sites.box.ip
     until(lambda: fetch(hub, url) is None, "the controller has closed the port")
-    hub.ok("delete", app, "--yes")
+    hub.ok("apps", "rm", app, "--yes")
 
 
 def test_address_survives_a_forced_failover_and_the_old_instance_gets_no_traffic(
@@ -152,7 +152,7 @@ def test_address_survives_a_forced_failover_and_the_old_instance_gets_no_traffic
     until(is_old_instance_removed, "the old instance is removed", 120)
     wait_for_status(hub, app, "running")
     assert (hub.address(app), answers | {hub.get(url).text}) == (url, {new})
-    until(lambda: hub.cli("delete", app, "--yes").code == 0, "it is deleted")
+    until(lambda: hub.cli("apps", "rm", app, "--yes").code == 0, "it is deleted")
 
 
 def test_blocked_tunnel_to_a_published_component_is_a_warning(sites: Sites, tmp_path: Path) -> None:
@@ -169,7 +169,7 @@ def test_blocked_tunnel_to_a_published_component_is_a_warning(sites: Sites, tmp_
 
     until(lambda: fetch(hub, hub.address(app)) == "ok\n", "the tunnel works")
     assert "does not answer" not in hub.ok("status", app).out
-    hub.ok("delete", app, "--yes")
+    hub.ok("apps", "rm", app, "--yes")
 
 
 def read_client_log(node: ClusterNode, app: str) -> str:

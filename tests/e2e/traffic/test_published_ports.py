@@ -45,7 +45,7 @@ def test_port_listens_on_its_declared_address(running: NodeProcess, repositories
     source.write("compose.yaml", compose(web={"expose": ["8080"]})).commit()
     assert running.ok("--json", "deploy", "narrow").json["result"]["addresses"] == {}
     until(lambda: not list_listen_addresses(url), "it is no longer published")
-    running.ok("delete", "narrow", "--yes")
+    running.ok("apps", "rm", "narrow", "--yes")
 
 
 def test_cache_on_a_port_outside_the_range_is_moved_with_warnings(running: NodeProcess, repositories: Path) -> None:
@@ -58,4 +58,4 @@ def test_cache_on_a_port_outside_the_range_is_moved_with_warnings(running: NodeP
     for output in (" ".join(each.split()) for each in outputs):
         assert "warning: store: port 16380 is outside docker.publish_ports" in output
         assert f"warning: store, a cache, is published on port {port} of all interfaces" in output
-    running.ok("delete", "ranged", "--yes")
+    running.ok("apps", "rm", "ranged", "--yes")

@@ -108,7 +108,7 @@ def test_failing_endpoint_leaves_the_rotation_and_returns(site: Site) -> None:
     node, steady = site.node, site.backends["model"]
     with run_backend() as failing:
         options = ("--health-check", "/health", "--health-interval", "1s", "--ttl", "1h", "--depends-on", "isa_model")
-        assert "healthy" in node.ok("services", "register", "pair", steady.url, failing.url, *options).out
+        assert "healthy" in node.ok("services", "create", "pair", steady.url, failing.url, *options).out
         watch = site.rpc.call("WatchServices", name="pair")
         for code, status, ports in ((500, "degraded", {steady.port}), (200, "healthy", {steady.port, failing.port})):
             failing.get(f"/set/health/{code}")
@@ -144,11 +144,11 @@ def test_components_are_called_exposed_and_configured(site: Site, repositories: 
     with HTTP.stream("GET", node.url + path, headers=token) as stream:
         events = (json.loads(line[5:]) for line in stream.iter_lines() if line.startswith("data:"))
         assert next(events)["version"] == 0
-        node.ok("services", "configure", "catalog.api", "settings.yaml", "--expect-version", "0")
-        assert next(events)["values"] == node.ok("services", "config", "catalog.api").json == {"size": 2}
-    assert "local-admin" in node.ok("services", "history", "catalog.api").out
+        node.ok("services", "config", "set", "catalog.api", "settings.yaml", "--expect-version", "0")
+        assert next(events)["values"] == node.ok("services", "config", "show", "catalog.api").json == {"size": 2}
+    assert "local-admin" in node.ok("services", "config", "history", "catalog.api").out
 
-    node.ok("stop", "catalog")
+    node.ok("apps", "stop", "catalog")
     assert list_statuses(node)["catalog.api"] == "stopped"
     until(lambda: HTTP.get(access["url"], headers=headers).status_code == 503, "the gateway forgets the address")
     node.ok("services", "unexpose", "catalog.api")

@@ -99,9 +99,11 @@ def test_update_and_migration_across_nodes_fail_no_request(pair: Pair, tmp_path:
             node.start()
         for node in pair:
             node.wait_until_up()
-        until(lambda: controller.cli("exec", "divided", "api", "--", "true").code == 0, "the nodes are connected")
+        until(
+            lambda: controller.cli("exec", "-a", "divided", "api", "--", "true").code == 0, "the nodes are connected"
+        )
     assert outcomes.keys() == {"four"}
-    until(lambda: controller.cli("delete", "divided", "--yes").code == 0, "it is deleted")
+    until(lambda: controller.cli("apps", "rm", "divided", "--yes").code == 0, "it is deleted")
     until(lambda: "envoy" not in owner.host.run("ss", "--listening", "--tcp", "--processes"), "all listeners close")
 
 
@@ -113,9 +115,9 @@ def test_component_on_a_peer_has_its_real_address_and_a_domain(pair: Pair, tmp_p
     url = controller.address("afield")
     assert (httpx.URL(url).host, url in printed, "cannot reach" in printed) == (owner.host.ip, True, False)
     assert controller.get(url).text == "afar\n"
-    assert controller.ok("exec", "afield", "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
+    assert controller.ok("exec", "-a", "afield", "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
 
-    controller.ok("domains", "add", "afield.example.org", "afield", "web", "--http-only")
+    controller.ok("domains", "create", "-a", "afield", "afield.example.org", "web", "--http-only")
 
     def get_by_domain(node: ClusterNode) -> str:
         with controller.host.enter():
@@ -123,7 +125,7 @@ def test_component_on_a_peer_has_its_real_address_and_a_domain(pair: Pair, tmp_p
             return httpx.get(f"http://{node.host.ip}:{HTTP_PORT}", headers=headers, trust_env=False).text
 
     until(lambda: get_by_domain(controller) == "afar\n", "the controller's gateway serves the domain")
-    controller.ok("delete", "afield", "--yes")
+    controller.ok("apps", "rm", "afield", "--yes")
 
 
 def test_components_on_a_remote_docker_host_and_the_local_engine_reach_each_other(tmp_path: Path) -> None:
@@ -134,7 +136,7 @@ def test_components_on_a_remote_docker_host_and_the_local_engine_reach_each_othe
             engine.start()
             start_nodes(node)
             engine.wait_until_up()
-            node.ok("providers", "add", "box", f"tcp://{host.ip}:2375", "--config-value", "insecure=true")
+            node.ok("providers", "create", "box", f"tcp://{host.ip}:2375", "--config-value", "insecure=true")
             api = server("api", API, publish="false", env="{VERSION: one}", placement="{provider: local-docker}")
             web = server("web", PROXY, needs="[api]", placement="{provider: box}")
             printed = node.ok("deploy", application(tmp_path / "divided", api, web).url, "--name", "divided").out
@@ -149,4 +151,4 @@ def test_components_on_a_remote_docker_host_and_the_local_engine_reach_each_othe
                 until(lambda: outcomes["three"] > 5, "the remote host answers")
             assert outcomes.keys() == {"one", "two", "three"}
             assert node.list_containers("divided") == []
-            node.ok("delete", "divided", "--yes")
+            node.ok("apps", "rm", "divided", "--yes")

@@ -40,8 +40,8 @@ def test_a_relay_is_found_outlives_the_nodes_and_stops_when_unused(tmp_path: Pat
             node.start()
         for node in (hub, hidden):
             node.wait_until_up()
-        until(lambda: hub.cli("exec", "hidden", "api", "--", "true").code == 0, "the nodes are connected")
+        until(lambda: hub.cli("exec", "-a", "hidden", "api", "--", "true").code == 0, "the nodes are connected")
         assert hub.get(url).text == "afar\n"
 
-        until(lambda: hub.cli("delete", "hidden", "--yes").code == 0, "it is deleted")
+        until(lambda: hub.cli("apps", "rm", "hidden", "--yes").code == 0, "it is deleted")
         until(lambda: not (has_relay(hub) or has_relay(hidden)), "both relay processes have stopped")

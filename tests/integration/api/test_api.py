@@ -406,7 +406,7 @@ async def test_second_change_is_rejected_with_link_to_first(shop: ServedApi) -> 
         problem = await shop.post(f"{V1}/apps/shop/{verb}", status=409)
         assert problem["code"] == "ChangeInProgress"
         assert problem["where"] == f"change.shop/{run['run_id']}"
-        assert "iarnet cancel shop" in problem["hint"]
+        assert "iarnet deployments cancel shop" in problem["hint"]
         assert run["run_id"] in problem["hint"]
     deleted = await shop.http.delete(f"{V1}/apps/shop")
     assert (deleted.status_code, deleted.json()["code"]) == (409, "ChangeInProgress")

@@ -286,7 +286,7 @@ def open_sources(node: Node, directory: Path) -> GitSourceStore:
 
 async def test_adopter_can_build_and_export_the_deployed_edit(network: Network, tmp_path: Path) -> None:
     result, deployed, newer = await adopt_edits(network, tmp_path)
-    assert "iarnet code patch shop --at deployed" in result.notes[0]
+    assert "iarnet apps code patch shop --at deployed" in result.notes[0]
     assert f"{newer.commit[:12]} are not recovered" in result.notes[1]
 
     sources = open_sources(network.admin, tmp_path / "adopter")

@@ -138,7 +138,7 @@ async def test_full_network_error_explains_how_to_resize(harness: DockerHarness)
     with pytest.raises(InsufficientCapacity) as error:
         await harness.provider.deploy(another)
     assert "no free IP addresses" in error.value.message
-    assert "iarnet stop" in error.value.hint
+    assert "iarnet apps stop" in error.value.hint
     assert not error.value.retryable
     assert await harness.provider.inspect(another.name) is None
 
@@ -194,7 +194,7 @@ async def test_too_many_service_addresses_error_explains_how_to_resize(harness: 
     await harness.provider.ensure_network(harness.app)
     with pytest.raises(InsufficientCapacity, match="has 64 service addresses, but 65") as error:
         await harness.provider.ensure_network(harness.app, 65)
-    assert "iarnet stop" in error.value.hint
+    assert "iarnet apps stop" in error.value.hint
 
 
 async def test_concurrent_processes_get_the_same_addresses(harness: DockerHarness) -> None:

@@ -167,7 +167,7 @@ async def test_docker_pulls_and_builds_with_the_stored_credential(
     async with connect_docker_engine(HOST) as client:
         with pytest.raises(ImageUnavailable) as raised:
             await ImageFetcher(client).ensure(private_image, None)
-        assert f"iarnet registries login {registry.address}" in raised.value.hint
+        assert f"iarnet admin registries set {registry.address}" in raised.value.hint
         with pytest.raises(ImageUnavailable):
             await ImageFetcher(client, credentials=credentials.find).pull(private_image, anonymous=True)
         await ImageFetcher(client, credentials=credentials.find).ensure(private_image, None)
@@ -176,7 +176,7 @@ async def test_docker_pulls_and_builds_with_the_stored_credential(
     shop.write_file("Dockerfile", f"FROM {private_image}\nCOPY file /copy\n")
     with pytest.raises(IarnetError) as refused:
         await shop.build(shop.builder(allowlist=HostAllowlist((registry.address,))))
-    assert "iarnet registries login" in refused.value.hint
+    assert "iarnet admin registries set" in refused.value.hint
     lines: list[str] = []
     built = await shop.build(builder, lines)
     assert shop.run(built.image, "cat", "/file") == "one"
@@ -201,7 +201,7 @@ async def test_a_wrong_credential_and_a_stopped_registry_name_the_next_step(
     ):
         with pytest.raises(ImageUnavailable) as raised:
             await attempt
-        assert f"iarnet registries login {registry.address}" in raised.value.hint
+        assert f"iarnet admin registries set {registry.address}" in raised.value.hint
         assert wrong.password not in str(raised.value.details())
     assert shop.images() == [image]
 

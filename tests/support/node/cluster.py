@@ -52,7 +52,7 @@ class ClusterNode(HostedNode):
         return self.api("GET", "/api/v1/network").json()
 
     def create_token(self) -> str:
-        return str(self.ok("--json", "network", "token").json["token"])
+        return str(self.ok("--json", "network", "tokens", "create").json["token"])
 
     def list_peers(self) -> list[Any]:
         return list(self.api("GET", "/api/v1/peers").json()["peers"])
@@ -139,7 +139,7 @@ def start_nodes(*nodes: ClusterNode) -> None:
 def start_network(admin: ClusterNode, *others: ClusterNode) -> None:
     """Start the nodes, create a network on `admin`, let the others join, and wait until all know each other."""
     start_nodes(admin, *others)
-    admin.ok("network", "init")
+    admin.ok("network", "create")
     for node in others:
         node.ok("network", "join", admin.create_token(), "--timeout", "60s")
     wait_for_convergence(admin, *others)

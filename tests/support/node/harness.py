@@ -289,7 +289,7 @@ class InstalledNode(NodeProcess):
     def launch(self) -> Process:
         with self.log.open("ab") as log:
             return subprocess.Popen(
-                bind_to_parent(PROGRAMS / "iarnet", self.command),
+                bind_to_parent(PROGRAMS / "iarnet", *self.command.split()),
                 env=self.environment,
                 cwd=self.directory,
                 stdin=subprocess.DEVNULL,

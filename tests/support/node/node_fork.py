@@ -51,7 +51,7 @@ def fork(run: Callable[[], None], environment: dict[str, str], directory: Path, 
 
 def run_command(command: str) -> None:
     """Run `iarnet COMMAND`."""
-    sys.argv = ["iarnet", command]
+    sys.argv = ["iarnet", *command.split()]
     main()
 
 

@@ -1,4 +1,4 @@
-"""Temporal's CLI as an administrator uses it: with the profile that `iarnet temporal setup` writes."""
+"""Temporal's CLI as an administrator uses it: with the profile that `iarnet node temporal setup` writes."""
 
 import os
 import subprocess
@@ -27,7 +27,7 @@ class Workstation:
         return run_cli(words, self.environment, self.home, 120)
 
     def set_up(self, url: str, token: str) -> None:
-        done = self.iarnet("--server", url, "--token", token, "temporal", "setup")
+        done = self.iarnet("--server", url, "--token", token, "node", "temporal", "setup")
         assert done.code == 0, done.err
 
     def run(self, program: str, *words: str, stdin: str = "") -> CommandResult:

@@ -34,7 +34,7 @@ _PORTS = (
 
 @dataclass
 class Api(NodeProcess):
-    command: ClassVar[str] = "api"
+    command: ClassVar[str] = "node api"
 
     @property
     def token(self) -> str:
@@ -45,7 +45,7 @@ class Api(NodeProcess):
 class Worker(NodeProcess):
     """A worker has no API, so its log shows when it is up."""
 
-    command: ClassVar[str] = "worker"
+    command: ClassVar[str] = "node worker"
 
     _known: int = 0
 

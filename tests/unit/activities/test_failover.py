@@ -256,7 +256,7 @@ async def test_spreading_is_refused_without_tunnels(cluster: Cluster) -> None:
 async def test_generated_secret_goes_only_to_trusted_providers(cluster: Cluster) -> None:
     cluster.set_info("two", node_id="n2", trusted_with_secrets=False)
     await cluster.start(worker("db", secrets="{PASSWORD: db/password}"), WEB)
-    with pytest.raises(InsufficientCapacity, match="`iarnet network trust n2`"):
+    with pytest.raises(InsufficientCapacity, match="`iarnet network trust add n2`"):
         await cluster.change(settings={"db.placement.provider": "two"})
     await cluster.change(settings={"web.placement.provider": "two"})
     assert (cluster.locate("db"), cluster.locate("web")) == (["one"], ["two"])

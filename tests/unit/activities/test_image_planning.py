@@ -62,7 +62,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[BuildingCluster]:
 async def test_builds_for_the_architecture_of_the_provider(cluster: BuildingCluster) -> None:
     with pytest.raises(PrerequisiteMissing, match="no Docker engine for amd64") as raised:
         await cluster.plan_on()
-    assert "iarnet providers add" in raised.value.hint
+    assert "iarnet providers create" in raised.value.hint
 
     cluster.engines = (BuildEngine("one", "unix:///one", "amd64"),)
     cluster.set_info("two", architecture="arm64", origin="external")

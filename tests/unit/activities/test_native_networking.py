@@ -138,7 +138,7 @@ async def test_each_load_balancer_has_its_own_ports(world: NativeWorld) -> None:
 async def test_instances_learn_the_name_of_a_later_component_unless_they_would_be_down(world: NativeWorld) -> None:
     await world.deploy((WEB, "p"), (DB, "p"))
     assert list_deployed(await world.deploy((WEB, "p"), (DB, "p"), (API, "p"))) == {"web", "api"}
-    assert "db cannot resolve api until you run `iarnet restart shop db`" in world.notes[0]
+    assert "db cannot resolve api until you run `iarnet apps restart shop -c db`" in world.notes[0]
     assert not await world.deploy((WEB, "p"), (DB, "p"), (API, "p"))
     assert list_deployed(await world.deploy((WEB, "p"), (DB, "p"), (API, "p"), edges=[connect("db", "api")])) == {
         "db"

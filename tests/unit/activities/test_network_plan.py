@@ -322,7 +322,9 @@ async def test_replaces_instances_that_cannot_resolve_a_new_remote_component(wor
     assert list_deployed(await world.deploy((WEB, "p"), (DB, "p"), (API, "p"))) == {"api"}
     assert list_deployed(await world.deploy((WEB, "p"), (DB, "p"), (API, "q"))) == {"api", "web"}
     assert "api" in world.get_spec("web").gateway_hosts
-    assert ["iarnet restart shop db" in note for note in world.notes] == [True], "a database is not stopped for it"
+    assert ["iarnet apps restart shop -c db" in note for note in world.notes] == [True], (
+        "a database is not stopped for it"
+    )
     needed = Edge.model_validate({"from": "db", "to": "api"})
     assert list_deployed(await world.deploy((WEB, "p"), (DB, "p"), (API, "q"), edges=[needed])) == {"db"}
 

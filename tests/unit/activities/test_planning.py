@@ -398,7 +398,7 @@ async def test_interrupted_stop_or_delete_is_not_healed(
     assert await harness.request_change(asked) == ("StopApp", None)
     events = [event for event in await harness.store.events.list("shop") if event.kind.startswith("deletion.")]
     assert [event.kind for event in events] == expected_events
-    assert all("iarnet delete shop" in event.message for event in events)
+    assert all("iarnet apps rm shop" in event.message for event in events)
 
 
 async def test_selects_node_where_app_last_ran(harness: PlanningHarness, tmp_path: Path) -> None:

@@ -100,7 +100,7 @@ async def get_advice(client, headers=None):
 async def test_idle_application_is_oversized_once_it_has_had_a_request(client, api_context):
     await run_app(api_context, 24, QUIET)
     (idle,) = (await get_advice(client))["advice"]
-    assert (idle["kind"], idle["command"]) == ("idle", ["iarnet", "stop", "shop"])
+    assert (idle["kind"], idle["command"]) == ("idle", ["iarnet", "apps", "stop", "shop"])
     assert (idle["monthly_saving"]["cost"], idle["evidence"][0]["peak_cpu_millis"]) == ("2920.000000", 2)
     assert (await get_advice(client, bearer(await add_user(api_context, "ada", "viewer", "lab"))))["advice"] == []
 

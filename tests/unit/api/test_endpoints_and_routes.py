@@ -114,7 +114,7 @@ async def test_rejects_invalid_route_without_writing(
 async def test_rejects_duplicate_route_id(client: httpx.AsyncClient) -> None:
     assert (await client.post(f"{V1}/routes", json=route(id="beta"))).status_code == 201
     again = await client.post(f"{V1}/routes", json=route(id="beta", path="/other"))
-    assert "iarnet routes rm beta" in (await assert_problem(again, 409, "AlreadyExists"))["hint"]
+    assert "iarnet domains routes rm beta" in (await assert_problem(again, 409, "AlreadyExists"))["hint"]
 
 
 async def test_only_one_concurrent_add_of_same_id_wins(client: httpx.AsyncClient, shop: ApiContext) -> None:

@@ -187,7 +187,7 @@ async def test_application_routes_refuse_a_resource(main: ApiContext, client: ht
     ]
     for method, path, body in requests:
         response = await client.request(method, path, json=body)
-        assert (response.status_code, "iarnet resources update main" in response.text) == (409, True), path
+        assert (response.status_code, "iarnet resources set main" in response.text) == (409, True), path
     assert [each["name"] for each in (await client.get("/api/v1/apps")).json()["apps"]] == ["shop"]
     assert [each["id"] for each in (await client.get("/api/applications")).json()] == ["shop"]
     assert len((await client.get("/application/apps")).json()["applications"]) == 1
@@ -202,7 +202,7 @@ async def test_unsafe_changes_are_refused(main: ApiContext, client: httpx.AsyncC
     assert "cannot be changed" in await update(user="other")
     binding = ResourceBinding(app="shop", resource="main", port=5432, created_at=main.clock(), created_by="ann")
     await main.store.resource_bindings.add(binding)
-    assert "iarnet stop shop" in await update(version="17")
+    assert "iarnet apps stop shop" in await update(version="17")
     assert "is bound to shop" in (await client.delete(f"{RESOURCES}/main")).text
     assert not (await main.store.resources.get("main")).is_deleting
 

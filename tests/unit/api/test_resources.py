@@ -264,7 +264,7 @@ async def test_rejects_unknown_secret_immediately(client: httpx.AsyncClient, sho
     responses.append(await client.patch(f"{V1}/apps/shop/settings", json=body))
     for response in responses:
         assert (response.status_code, response.json()["where"]) == (404, "shop/absent")
-        assert "iarnet secrets set shop/absent" in response.json()["hint"]
+        assert "iarnet env secrets set shop/absent" in response.json()["hint"]
 
 
 @pytest.mark.parametrize("credential", ["gh", "credentials/gh"])
@@ -277,7 +277,7 @@ async def test_credential_is_looked_up_under_hinted_name(
     for response in responses:
         assert (response.status_code, response.json()["hint"]) == (
             404,
-            "Create it with `iarnet secrets set credentials/gh`.",
+            "Create it with `iarnet env secrets set credentials/gh`.",
         )
     assert [app.name for app in await shop.store.apps.list()] == ["shop"]
     await shop.secrets.put("credentials/gh", "token")
@@ -345,7 +345,7 @@ async def test_deleting_used_secret_requires_force(client: httpx.AsyncClient, sh
         await shop.secrets.put(name, "value")
         problem = (await client.delete(f"{V1}/secrets/{name}")).json()
         assert (problem["code"], problem["detail"]) == ("Conflict", f"Secret {name!r} is used by {user}.")
-        assert f"iarnet secrets rm {name} --force" in problem["hint"]
+        assert f"iarnet env secrets rm {name} --force" in problem["hint"]
         assert (await client.delete(f"{V1}/secrets/{name}", params={"force": True})).status_code == 204
 
 

@@ -64,7 +64,9 @@ class RunningNode:
 
     def call(self, *args: str, stdin: str | None = None, **environ: str) -> Result:
         base = {"HOME": str(self.home), "IARNET_DATA_DIR": str(self.data_dir), "TERM": "dumb"}
-        return CliRunner().invoke(program, [*args], input=stdin, env=base | environ, catch_exceptions=False)
+        return CliRunner().invoke(
+            program, [*args], input=stdin, env=base | environ, catch_exceptions=False, prog_name="iarnet"
+        )
 
 
 class FakeProviderRegistry:

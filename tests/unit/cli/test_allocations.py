@@ -1,4 +1,4 @@
-"""`iarnet allocations` and `iarnet pools`, against a node whose queue is not dispatched."""
+"""`iarnet providers allocations` and `iarnet providers pools`, against a node whose queue is not dispatched."""
 
 import json
 from collections.abc import Callable
@@ -22,52 +22,61 @@ def refuse(call: Call, command: str) -> str:
 
 
 def test_request_is_idempotent_and_bounds_its_members_until_it_is_released(call: Call) -> None:
-    create = "allocations create -d -m 64Mi --cpu 1.25 --prefer-model llama --task-type inference --idempotency-key k"
+    create = (
+        "providers allocations create -d -m 64Mi --cpu 1.25 --prefer-model llama --task-type inference "
+        "--idempotency-key k"
+    )
     tasks = [task["id"] for task in run(call, "tasks ls")["tasks"]]  # other files share the node
-    allocation = run(call, f"{create} --duration 2h")
+    allocation = run(call, f"{create} --ttl 2h")
     id, held = allocation["allocation_id"], allocation["allocated_resources"]
     assert (allocation["status"], allocation["duration_secs"]) == ("pending", 7200)
     assert (held["cpu_cores"], held["memory_mb"], allocation["placement"]["data"]) == (1.25, 64, ["llama"])
-    assert run(call, f"{create} --duration 2h")["allocation_id"] == id
-    assert "different request" in refuse(call, f"{create} --duration 3h")
+    assert run(call, f"{create} --ttl 2h")["allocation_id"] == id
+    assert "different request" in refuse(call, f"{create} --ttl 3h")
     assert [task["id"] for task in run(call, "tasks ls")["tasks"]] == tasks
 
     assert "memory 256Mi requested, 64Mi allocated" in refuse(call, f"run -d --allocation {id} busybox")
     assert "placement does not apply" in refuse(call, f"run -d --allocation {id} --region far busybox")
     (member,) = run(call, f"run -d -m 64Mi --allocation {id} busybox")["tasks"]
     assert "claim does not fit" in refuse(call, f"claims create -d --allocation {id} busybox")
-    assert member["id"] in call("allocations", "show", id).stdout
-    assert "not found" in refuse(call, f"allocations release {member['id']}")
-    assert "is pending" in refuse(call, f"allocations renew {id}")
+    assert member["id"] in call("providers", "allocations", "show", id).stdout
+    assert "not found" in refuse(call, f"providers allocations release {member['id']}")
+    assert "is pending" in refuse(call, f"providers allocations renew {id}")
 
-    assert run(call, f"allocations release {id}")["status"] == "released"
+    assert run(call, f"providers allocations release {id}")["status"] == "released"
     assert "has ended as released" in refuse(call, f"run -d -m 64Mi --allocation {id} busybox")
-    assert (run(call, "allocations ls")["allocations"], id in call("allocations", "ls", "--all").stdout) == ([], True)
+    assert (
+        run(call, "providers allocations ls")["allocations"],
+        id in call("providers", "allocations", "ls", "--all").stdout,
+    ) == ([], True)
 
 
 def test_impossible_request_is_refused_with_advice(call: Call) -> None:
-    assert "Request at most" in refuse(call, "allocations create -m 1Ti")
-    assert "no GPU is requested" in refuse(call, "allocations create --gpu-memory 8Gi")
-    assert "iarnet pools create absent" in refuse(call, "allocations create --pool absent")
+    assert "Request at most" in refuse(call, "providers allocations create -m 1Ti")
+    assert "no GPU is requested" in refuse(call, "providers allocations create --gpu-memory 8Gi")
+    assert "iarnet providers pools create absent" in refuse(call, "providers allocations create --pool absent")
 
 
 def test_pool_is_created_changed_and_deleted_once_unused(call: Call) -> None:
-    assert "needs a member" in refuse(call, "pools create fast")
-    assert "Node 'absent' not found" in refuse(call, "pools create fast --node absent")
-    pool = run(call, "pools create fast --provider memory")
+    assert "needs a member" in refuse(call, "providers pools create fast")
+    assert "Node 'absent' not found" in refuse(call, "providers pools create fast --node absent")
+    pool = run(call, "providers pools create fast --provider memory")
     (member,) = pool["members"]
     assert pool["total_resources"] == member["total_resources"]
     assert pool["free_resources"]["memory_bytes"] > 0
 
-    assert [node["name"] for node in run(call, "pools edit fast --node here --description Quick")["nodes"]] == [
-        "here"
-    ]
-    assert run(call, "pools edit fast --remove here")["nodes"] == []
-    assert ("Quick" in call("pools", "ls").stdout, "memory" in call("pools", "show", "fast").stdout) == (True, True)
-    assert "has no member" in refuse(call, "pools edit fast --remove here")
+    assert [
+        node["name"] for node in run(call, "providers pools set fast --node here --description Quick")["nodes"]
+    ] == ["here"]
+    assert run(call, "providers pools set fast --remove-member here")["nodes"] == []
+    assert (
+        "Quick" in call("providers", "pools", "ls").stdout,
+        "memory" in call("providers", "pools", "show", "fast").stdout,
+    ) == (True, True)
+    assert "has no member" in refuse(call, "providers pools set fast --remove-member here")
 
     (task,) = run(call, "run -d --pool fast busybox")["tasks"]
-    assert f"used by task {task['id']}" in refuse(call, "pools rm fast --yes")
+    assert f"used by task {task['id']}" in refuse(call, "providers pools rm fast --yes")
     run(call, f"tasks stop {task['id']}")
-    run(call, "pools rm fast --yes")
+    run(call, "providers pools rm fast --yes")
     assert "Pool 'fast' not found" in refuse(call, "run -d --pool fast busybox")

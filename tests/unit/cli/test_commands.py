@@ -10,10 +10,8 @@ import httpx
 import pytest
 from typer.testing import CliRunner
 
-from iarnet.cli import suggestions
 from iarnet.cli.arguments import is_app_name, parse_key_values, parse_replica_counts, to_repository_url
 from iarnet.cli.client import ApiClient
-from iarnet.cli.main import _program
 from iarnet.cli.output import prefix_with_component_name
 from iarnet.errors import InvalidInput
 from iarnet.runtime.address_file import publish_address
@@ -35,18 +33,17 @@ def error_json(result):
     [
         (["status", "nothing"], "NotFound", 4),
         (["logs", "nothing"], "NotFound", 4),
-        (["logs", "shop", "nothing"], "NotFound", 4),
-        (["events", "nothing"], "NotFound", 4),
-        (["why", "shop", "nothing"], "NotFound", 4),
+        (["logs", "shop", "-c", "nothing"], "NotFound", 4),
+        (["apps", "events", "nothing"], "NotFound", 4),
+        (["deployments", "why", "shop", "-c", "nothing"], "NotFound", 4),
         (["deploy", "nothing"], "NotFound", 4),
         (["rollback", "shop", "--revision", "9"], "NotFound", 4),
-        (["secrets", "rm", "nothing", "--yes"], "NotFound", 4),
+        (["env", "secrets", "rm", "nothing", "--yes"], "NotFound", 4),
         (["providers", "rm", "nothing", "--yes"], "NotFound", 4),
-        (["replay", "change.gone"], "NotFound", 4),
-        (["start", "idle"], "Conflict", 5),
+        (["deployments", "replay", "change.gone"], "NotFound", 4),
+        (["apps", "start", "idle"], "Conflict", 5),
         (["retry", "idle"], "Conflict", 5),
-        (["cancel", "shop"], "Conflict", 5),
-        (["discard", "shop", "--yes"], "Conflict", 5),
+        (["deployments", "cancel", "shop"], "Conflict", 5),
         (["status", "Shop!"], "InvalidInput", 3),
         (["deploy", "shop", "--set", "web"], "InvalidInput", 3),
         (["deploy", "shop", "--set", "a=1", "--set", "a=2"], "InvalidInput", 3),
@@ -54,27 +51,27 @@ def error_json(result):
         (["deploy", "shop", "--on-failure", "panic"], "InvalidInput", 3),
         (["deploy", "shop", "--name", "other"], "InvalidInput", 3),
         (["deploy", "ext::sh -c id"], "InvalidUrl", 3),
-        (["import", "https://ann:hunter2@example.org/x.git"], "InvalidUrl", 3),
+        (["apps", "import", "https://ann:hunter2@example.org/x.git"], "InvalidUrl", 3),
         (["deploy", "shop", "--set", "web.memory=512"], "InvalidInput", 3),
-        (["quotas", "set", "default", "--memory", "16"], "InvalidInput", 3),
-        (["quotas", "set", "default", "--storage", "100"], "InvalidInput", 3),
-        (["quotas", "set", "default", "--bandwidth", "100"], "InvalidInput", 3),
-        (["scale", "shop", "web=many"], "InvalidInput", 3),
-        (["scale", "shop", "web"], "InvalidInput", 3),
-        (["delete", "shop"], "InvalidInput", 3),
-        (["secrets", "set", "empty"], "InvalidInput", 3),
+        (["admin", "quotas", "set", "default", "--memory", "16"], "InvalidInput", 3),
+        (["admin", "quotas", "set", "default", "--storage", "100"], "InvalidInput", 3),
+        (["admin", "quotas", "set", "default", "--bandwidth", "100"], "InvalidInput", 3),
+        (["scale", "-a", "shop", "web=many"], "InvalidInput", 3),
+        (["scale", "-a", "shop", "web"], "InvalidInput", 3),
+        (["apps", "rm", "shop"], "InvalidInput", 3),
+        (["env", "secrets", "set", "empty"], "InvalidInput", 3),
         (["logs", "shop", "--build"], "InvalidInput", 3),
-        (["logs", "shop", "web", "--build", "--search", "step"], "InvalidInput", 3),
+        (["logs", "shop", "-c", "web", "--build", "--search", "step"], "InvalidInput", 3),
         (["logs", "shop", "--since", "yesterday"], "InvalidInput", 3),
-        (["availability", "nothing"], "NotFound", 4),
+        (["apps", "availability", "nothing"], "NotFound", 4),
         (["analyze", "idle"], "NothingToRun", 3),
         (["analyze", "./not-there"], "InvalidUrl", 3),
-        (["providers", "add", "x", "tcp://h:1", "--config-value", "ca_cert=@/not/there"], "InvalidInput", 3),
-        (["providers", "add", "x"], "InvalidInput", 3),
-        (["providers", "add", "x", "--kubeconfig", "/not/there"], "InvalidInput", 3),
-        (["providers", "add", "x", "--context", "production"], "InvalidInput", 3),
-        (["providers", "add", "x", "tcp://h:1", "--limit", "ram=1Gi"], "InvalidInput", 3),
-        (["providers", "add", "x", "tcp://h:1", "--limit", "memory=lots"], "InvalidInput", 3),
+        (["providers", "create", "x", "tcp://h:1", "--config-value", "ca_cert=@/not/there"], "InvalidInput", 3),
+        (["providers", "create", "x"], "InvalidInput", 3),
+        (["providers", "create", "x", "--kubeconfig", "/not/there"], "InvalidInput", 3),
+        (["providers", "create", "x", "--kube-context", "production"], "InvalidInput", 3),
+        (["providers", "create", "x", "tcp://h:1", "--limit", "ram=1Gi"], "InvalidInput", 3),
+        (["providers", "create", "x", "tcp://h:1", "--limit", "memory=lots"], "InvalidInput", 3),
     ],
 )
 def test_errors_have_code_and_exit_code_without_traceback(call, args, code, exit_code):
@@ -88,9 +85,9 @@ def test_errors_have_code_and_exit_code_without_traceback(call, args, code, exit
 
 
 def test_exec_passes_arguments_and_exit_code(call, monkeypatch):
-    assert call("exec", "shop", "web", "ls").exit_code == 5, "the component is not running"
-    rejected = call("exec", "shop", "--component", "web", "ls")
-    assert (rejected.exit_code, "[InvalidInput]" in rejected.stderr) == (3, True)
+    assert call("exec", "-a", "shop", "web", "ls").exit_code == 5, "the component is not running"
+    rejected = call("exec", "-a", "shop", "--component", "web", "ls")
+    assert (rejected.exit_code, "iarnet exec COMPONENT COMMAND" in rejected.stderr) == (2, True)
     request = []
 
     def post(_node, *path, body, **_):
@@ -98,10 +95,10 @@ def test_exec_passes_arguments_and_exit_code(call, monkeypatch):
         return {"exit_code": 3, "output": "no\n"}
 
     monkeypatch.setattr(ApiClient, "post", post)
-    ran = call("--json", "exec", "shop", "web", "echo", "-i", "--json", "--", "hello")
+    ran = call("--json", "exec", "-a", "shop", "web", "echo", "-i", "--json", "--", "hello")
     assert (ran.exit_code, document(ran)) == (3, {"exit_code": 3, "output": "no\n"})
     assert request == [(("web", "exec"), ["echo", "-i", "--json", "--", "hello"])]
-    call("--json", "exec", "shop", "web", "--", "ls", "-l")
+    call("--json", "exec", "-a", "shop", "web", "--", "ls", "-l")
     assert request[-1] == (("web", "exec"), ["ls", "-l"])
 
 
@@ -112,38 +109,14 @@ def test_usage_error_exits_with_2(call, args):
     assert call(*args).exit_code == 2
 
 
-@pytest.mark.parametrize(
-    ("word", "suggestion"),
-    [
-        ("ls", "`iarnet apps`"),
-        ("fork", "`iarnet retry APP --set KEY=VALUE`"),
-        ("destroy", "`iarnet delete APP`"),
-        ("history", "`iarnet status APP --revisions` or `iarnet status APP --deployments`"),
-    ],
-)
-def test_suggests_equivalent_of_foreign_command(call, word, suggestion):
-    result = call(word, "shop")
-    assert (result.exit_code, f"No such command '{word}'. Use {suggestion} instead." in result.stderr) == (2, True)
-    assert "Did you mean 'deploy'" in call("deplyo").stderr
-
-
-def test_suggested_commands_exist(call):
-    for usage, words in suggestions._SYNONYMS:
-        command, *rest = usage.split()
-        assert command in _program.commands
-        assert all(word in call(command, "--help").stdout for word in rest if word.startswith("--"))
-        assert not set(words.split()) & set(_program.commands)
-
-
 def test_groups_default_to_ls(call):
-    for group in ("apps", "secrets", "providers", "routes", "domains"):
-        assert call(group).output == call(group, "ls").output, group
+    for group in ("apps", "env secrets", "providers", "domains routes", "domains"):
+        assert call(*group.split()).output == call(*group.split(), "ls").output, group
     assert call("status").stdout == call("apps").stdout
-    assert call("status", "--revisions").exit_code == 3
-    assert "Did you mean 'ls'" in call("secrets", "list").stderr
+    assert call("deployments", "revisions").exit_code == 2
 
 
-@pytest.mark.parametrize(("typed", "offered"), [("secrets", "set"), ("routes", "add"), ("ps", "")])
+@pytest.mark.parametrize(("typed", "offered"), [("env", "secrets"), ("domains", "create"), ("ps", "")])
 def test_shell_completes_subcommands(monkeypatch, typed, offered):
     request = {"_IARNET_COMPLETE": "complete_bash", "COMP_WORDS": f"iarnet {typed} ", "COMP_CWORD": "2"}
     for name, value in request.items():
@@ -198,12 +171,12 @@ def test_ignores_unrelated_config_file(node, tmp_path, monkeypatch):
     (tmp_path / "config.yaml").write_text("theirs: 1")
     monkeypatch.chdir(tmp_path)
     assert node.call("status", "shop").exit_code == 0
-    assert node.call("config").exit_code == 0
+    assert node.call("node", "config").exit_code == 0
     assert node.call("status", "shop", "--config", "config.yaml").exit_code == 3
 
 
 def test_deploy_follows_run_and_prints_addresses(call):
-    assert call("secrets", "set", "shop/t", stdin="x").exit_code == 0
+    assert call("env", "secrets", "set", "shop/t", stdin="x").exit_code == 0
     result = call(
         "deploy", "shop", "--set", "web.env.X=a=b", "--secret", "web.env.T=shop/t", "-c", "web", "--no-fetch"
     )
@@ -237,7 +210,7 @@ def test_warns_about_uncommitted_changes(call, tmp_path):
     for words in (["init", "-q"], ["commit", "-q", "--allow-empty", "-m", "first"]):
         directory.mkdir(exist_ok=True)
         subprocess.run([*git, *words], check=True)
-    assert "committed" not in call("import", str(directory)).stderr
+    assert "committed" not in call("apps", "import", str(directory)).stderr
     (directory / "page.html").touch()
     head = subprocess.run([*git, "rev-parse", "HEAD"], check=True, capture_output=True, text=True).stdout[:12]
     for command in ("deploy", "plan", "retry"):
@@ -274,7 +247,7 @@ def test_failed_deployment_prints_component_hint_and_log(call):
             "Use `--set COMPONENT.env.DEBUG=1`. For the whole application, use `--env DEBUG=VALUE`.",
         ),
         (["deploy", "shop", "--secret", "TOKEN"], "Use --secret web.env.TOKEN=name."),
-        (["scale", "shop", "web", "2"], "Use web=2."),
+        (["scale", "-a", "shop", "web", "2"], "Use web=2."),
     ],
 )
 def test_malformed_override_gets_corrected_hint(call, args, hint):
@@ -298,15 +271,15 @@ def test_failed_deployment_lists_stored_overrides(node):
 def test_detached_deployment_blocks_changes_until_cancelled(call):
     started = document(call("deploy", "shop", "--set", "web.env.HOW=hang", "--detach", "--json"))
     assert started["workflow_id"] == "change.shop"
-    second = call("stop", "shop", "--json")
+    second = call("apps", "stop", "shop", "--json")
     assert (second.exit_code, error_json(second)["code"]) == (5, "ChangeInProgress")
-    assert call("cancel", "shop").exit_code == 0
+    assert call("deployments", "cancel", "shop").exit_code == 0
 
 
 def test_cancelled_deployment_exits_with_7(node):
     follower = CliProcess(node, "deploy", "shop", "--set", "web.env.HOW=hang")
     assert follower.wait_for("shop/web: starting (waiting for port 80)")
-    assert node.call("cancel", "shop").exit_code == 0
+    assert node.call("deployments", "cancel", "shop").exit_code == 0
     assert follower.wait_for_exit() == 7
 
 
@@ -317,21 +290,21 @@ def test_ctrl_c_detaches_from_run(node):
     assert follower.wait_for_exit() == 130
     text = "\n".join(follower.lines)
     assert "continues in the background" in text
-    assert "iarnet cancel shop" in text
+    assert "iarnet deployments cancel shop" in text
     assert "Traceback" not in text
-    assert node.call("cancel", "shop").exit_code == 0
+    assert node.call("deployments", "cancel", "shop").exit_code == 0
 
 
 @pytest.mark.parametrize(
     ("args", "cause"),
     [
-        (["stop", "shop"], "stop"),
-        (["start", "shop"], "start"),
+        (["apps", "stop", "shop"], "stop"),
+        (["apps", "start", "shop"], "start"),
         (["retry", "shop"], "retry"),
         (["retry", "shop", "--set", "web.env.A=1"], "retry"),
         (["rollback", "shop", "--revision", "1"], "rollback"),
-        (["scale", "shop", "web=3"], "scale"),
-        (["delete", "idle", "--yes", "--delete-data"], "delete"),
+        (["scale", "-a", "shop", "web=3"], "scale"),
+        (["apps", "rm", "idle", "--yes", "--delete-data"], "delete"),
     ],
 )
 def test_each_command_requests_its_change(call, args, cause):
@@ -343,7 +316,7 @@ def test_each_command_requests_its_change(call, args, cause):
 
 
 def test_discard_keeps_volumes(call):
-    result = call("discard", "idle", "--yes", "--json")
+    result = call("apps", "rm", "idle", "--yes", "--json")
     request = json.loads(document(result)["result"]["notes"][0])
     assert (request["cause"], request.get("keep_data", True)) == ("delete", True)
 
@@ -361,7 +334,7 @@ def test_retry_fetches_by_default_only_without_overrides(call):
 
 
 def test_retry_with_override_deploys_app_that_was_never_deployed(call):
-    assert call("import", "https://example.org/unplanned.git").exit_code == 0
+    assert call("apps", "import", "https://example.org/unplanned.git").exit_code == 0
     assert call("retry", "unplanned").exit_code == 5
     assert call("retry", "unplanned", "--set", "web.memory=64Mi").exit_code == 0
 
@@ -370,8 +343,10 @@ def test_retry_with_override_deploys_app_that_was_never_deployed(call):
 def test_revision_is_accepted_with_and_without_prefix(call, revision):
     result = document(call("rollback", "shop", "--revision", revision, "--json"))["result"]
     assert json.loads(result["notes"][0])["revision"] == 1
-    route = document(call("routes", "add", "shop", "web", "--path", "/r", "--to", f"web@{revision}", "--json"))
-    assert call("routes", "rm", route["id"], "--yes").exit_code == 0
+    route = document(
+        call("domains", "routes", "create", "-a", "shop", "web", "--path", "/r", "--to", f"web@{revision}", "--json")
+    )
+    assert call("domains", "routes", "rm", route["id"], "--yes").exit_code == 0
     assert route["to"][0]["revision"] == 1
 
 
@@ -401,12 +376,12 @@ def test_status_lists_each_provider_of_a_component_once(call, monkeypatch):
 
 
 def test_restart_requires_running_instance(call):
-    result = call("restart", "shop", "web", "--json")
+    result = call("apps", "restart", "shop", "-c", "web", "--json")
     assert (result.exit_code, error_json(result)["code"]) == (5, "Conflict")
 
 
 def test_import_prints_commit(call):
-    result = call("import", "https://example.org/fresh.git")
+    result = call("apps", "import", "https://example.org/fresh.git")
     assert "Imported fresh at eeeeeeeeeeee. Deploy it with `iarnet deploy fresh`" in result.stdout
 
 
@@ -418,34 +393,49 @@ def test_status_apps_plan_and_why_print_text(call):
     assert all(word in status for word in ("shop", "web", "0/1"))
     assert all(word in status for word in ("requests", "12.5/s", "0.4%", "8.2 ms", "20 ms"))
     assert "requests" not in call("status", "idle").stdout
-    assert "r1        running  cccccccccccc" in call("status", "shop", "--revisions").stdout
-    assert "shop.1" in call("status", "shop", "--deployments").stdout
-    assert "shop.1" in call("status", "--deployments").stdout
+    assert "r1        running  cccccccccccc" in call("deployments", "revisions", "shop").stdout
+    assert "shop.1" in call("deployments", "ls", "shop").stdout
+    assert "shop.1" in call("deployments", "ls").stdout
     plan = call("plan", "shop", "--set", "web.replicas=2").stdout
     assert all(word in plan for word in ("r1 -> r2", "iarnet-shop-web-r2-0", "new image", "keep", "stopped first"))
     assert "No changes." in call("plan", "shop", "--set", "web.env.HOW=same").stdout
-    why = call("why", "shop", "web").stdout
+    why = call("deployments", "why", "shop", "-c", "web").stdout
     assert all(word in why for word in ("most capacity", "fit 0.750", "far", "it does not answer"))
 
 
 def test_read_commands_support_json(call):
-    commands = [["apps", "ls"], ["status", "shop"], ["plan", "shop"], ["why", "shop", "web"], ["providers", "ls"]]
-    commands += [["secrets", "ls"], ["version"], ["config"], ["status", "shop", "--revisions"], ["analyze", "shop"]]
-    commands += [["status", "shop", "--deployments"], ["logs", "shop", "web", "--build"], ["replay", "change.same"]]
+    commands = [
+        ["apps", "ls"],
+        ["status", "shop"],
+        ["plan", "shop"],
+        ["deployments", "why", "shop", "-c", "web"],
+        ["providers", "ls"],
+    ]
+    commands += [
+        ["env", "secrets", "ls"],
+        ["node", "config"],
+        ["deployments", "revisions", "shop"],
+        ["analyze", "shop"],
+    ]
+    commands += [
+        ["deployments", "ls", "shop"],
+        ["logs", "shop", "-c", "web", "--build"],
+        ["deployments", "replay", "change.same"],
+    ]
     for args in commands:
         assert isinstance(document(call(*args, "--json")), dict), args
         assert isinstance(document(call("--json", *args)), dict), args
 
 
 def test_events_print_json_lines_without_escape_sequences(call):
-    lines = [json.loads(line) for line in call("events", "shop", "--json").stdout.splitlines()]
+    lines = [json.loads(line) for line in call("apps", "events", "shop", "--json").stdout.splitlines()]
     assert [line["message"][-9:] for line in lines] == ["attempt 0", "attempt 1", "attempt 2"]
-    assert len(call("events", "shop", "--after", str(lines[1]["id"])).stdout.splitlines()) == 1
-    assert "\x1b" not in call("events", "shop").stdout
+    assert len(call("apps", "events", "shop", "--after", str(lines[1]["id"])).stdout.splitlines()) == 1
+    assert "\x1b" not in call("apps", "events", "shop").stdout
 
 
 def test_events_are_followed(node):
-    follower = CliProcess(node, "events", "shop", "-f", "--json")
+    follower = CliProcess(node, "apps", "events", "shop", "-f", "--json")
     assert follower.wait_for("attempt 2")
     follower.process.send_signal(signal.SIGINT)
     assert follower.wait_for_exit() == 130
@@ -453,46 +443,48 @@ def test_events_are_followed(node):
 
 
 def test_build_log(call):
-    assert call("logs", "shop", "web", "--build").stdout == "step 1\nstep 2\n"
+    assert call("logs", "shop", "-c", "web", "--build").stdout == "step 1\nstep 2\n"
 
 
 def test_replay_reports_divergence(call):
-    assert call("replay", "change.same").exit_code == 0
-    differs = call("replay", "change.other")
+    assert call("deployments", "replay", "change.same").exit_code == 0
+    differs = call("deployments", "replay", "change.other")
     assert (differs.exit_code, "activity 3 differs" in differs.stdout) == (1, True)
-    assert call("replay", "same").exit_code == 0
+    assert call("deployments", "replay", "same").exit_code == 0
 
 
 def test_secrets_are_read_from_stdin_and_never_printed(call):
-    assert call("secrets", "set", "shop/api-key", stdin="hunter2\n").exit_code == 0
-    listed = call("secrets", "ls")
+    assert call("env", "secrets", "set", "shop/api-key", stdin="hunter2\n").exit_code == 0
+    listed = call("env", "secrets", "ls")
     assert "shop/api-key" in listed.stdout
     assert "hunter2" not in listed.output
-    assert call("secrets", "rm", "shop/api-key", "--yes", "--force").exit_code == 0
-    assert "shop/api-key" not in call("secrets", "ls").stdout
+    assert call("env", "secrets", "rm", "shop/api-key", "--yes", "--force").exit_code == 0
+    assert "shop/api-key" not in call("env", "secrets", "ls").stdout
 
 
 def test_registry_passwords_are_read_from_stdin_and_never_printed(call):
-    login = ("registries", "login", "Registry.LAN:5000", "--username")
+    login = ("admin", "registries", "set", "Registry.LAN:5000", "--username")
     rejected = call("--json", *login, "ada", stdin=REJECTED_PASSWORD)
     assert (error_json(rejected)["code"], REJECTED_PASSWORD in rejected.output) == ("InvalidInput", False)
-    assert document(call("--json", "registries")) == {"registries": []}
+    assert document(call("--json", "admin", "registries")) == {"registries": []}
 
     assert call(*login, "ada", "--no-verify", stdin=REJECTED_PASSWORD).exit_code == 0
     stored = call(*login, "robot$ci/push", stdin="hunter2\n")
-    listed = call("--json", "registries", "ls")
+    listed = call("--json", "admin", "registries", "ls")
     assert document(listed) == {"registries": [{"registry": "registry.lan:5000", "username": "robot$ci/push"}]}
-    assert "hunter2" not in stored.output + listed.output + call("registries").output
+    assert "hunter2" not in stored.output + listed.output + call("admin", "registries").output
 
-    assert call("registries", "logout", "registry.lan:5000").exit_code == 0
-    assert error_json(call("--json", "registries", "logout", "registry.lan:5000"))["code"] == "NotFound"
-    url = call("--json", "registries", "login", "https://ada:hunter2@registry.lan", "--username", "ada", stdin="x")
+    assert call("admin", "registries", "rm", "registry.lan:5000").exit_code == 0
+    assert error_json(call("--json", "admin", "registries", "rm", "registry.lan:5000"))["code"] == "NotFound"
+    url = call(
+        "--json", "admin", "registries", "set", "https://ada:hunter2@registry.lan", "--username", "ada", stdin="x"
+    )
     assert (error_json(url)["code"], "hunter2" in url.output) == ("InvalidInput", False)
 
 
 def test_adds_tests_and_removes_providers(call, tmp_path):
     (tmp_path / "ca.pem").write_text("CERTIFICATE")
-    add = ["providers", "add", "box", "tcp://box:2376", "--config-value", f"ca_cert=@{tmp_path}/ca.pem"]
+    add = ["providers", "create", "box", "tcp://box:2376", "--config-value", f"ca_cert=@{tmp_path}/ca.pem"]
     added = call(*add, "--secret", "client_key=keys/box", "--label", "zone=a")
     assert (added.exit_code, "reachable in 2 ms, version 27.0" in added.stdout) == (0, True)
     twice = call(*add, "--json")

@@ -24,19 +24,21 @@ async def meter_two_hours(node):
 
 def test_shows_resource_hours_without_prices(node, call):
     asyncio.run(meter_two_hours(node))
-    shown = call("costs", "--month", "2020-01")
+    shown = call("admin", "costs", "--month", "2020-01")
     rows = [line.split() for line in shown.stdout.splitlines()[1:]]
     assert rows == [["default", "shop", "1.50", *["0.00"] * 4], ["total", "1.50", *["0.00"] * 4]]
     assert "without prices on box" in shown.stderr
     assert "--attribute core_price" in shown.stderr
     period = ("--since", "2020-01-01", "--until", "2020-02-01T00:30")
-    assert call("costs", "--by", "lease", *period).stdout.splitlines()[1].split()[:6] == [
+    assert call("admin", "costs", "--by", "lease", *period).stdout.splitlines()[1].split()[:6] == [
         *("guest", "lent", "-", "shop", "box", "1.50")
     ]
-    assert "visitor" in call("costs", "records", "--peer", "guest", *period).stdout
-    assert '"shop","","","","","",2.250000' in call("costs", "export", *period).stdout
-    assert call("costs", "--month", "2019-12").stdout.startswith("No usage from 2019-12-01 00:00:00 to 2020-01-01")
-    assert call("costs", "advice").stdout == "No advice.\n"
+    assert "visitor" in call("admin", "costs", "records", "--peer", "guest", *period).stdout
+    assert '"shop","","","","","",2.250000' in call("admin", "costs", "export", *period).stdout
+    assert call("admin", "costs", "--month", "2019-12").stdout.startswith(
+        "No usage from 2019-12-01 00:00:00 to 2020-01-01"
+    )
+    assert call("admin", "costs", "advice").stdout == "No advice.\n"
 
 
 @pytest.mark.parametrize(
@@ -50,4 +52,6 @@ def test_shows_resource_hours_without_prices(node, call):
     ],
 )
 def test_invalid_options_have_a_code(call, args):
-    assert json.loads(call("costs", *args, "--json").stderr.splitlines()[-1])["error"]["code"] == "InvalidInput"
+    assert (
+        json.loads(call("admin", "costs", *args, "--json").stderr.splitlines()[-1])["error"]["code"] == "InvalidInput"
+    )

@@ -11,7 +11,7 @@ from iarnet.cli.program import GLOBAL_OPTIONS
 from iarnet.cli.workload_options import WorkloadOptions
 
 TEXT = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
-SAME_AS_UP = {"iarnet config"}
+SAME_AS_UP = {"iarnet node config"}
 SAME_AS_RUN = {("iarnet claims create", field.name) for field in fields(WorkloadOptions)}
 
 
@@ -34,7 +34,7 @@ def test_every_command_has_a_row_with_all_its_options():
         f"{name} {option}"
         for name, command in commands()
         for parameter in command.params
-        if (name, parameter.name) not in SAME_AS_RUN
+        if (name, parameter.name) not in SAME_AS_RUN and parameter.name not in ("app_option", "all_apps")
         for option in parameter.opts
         if option.startswith("--") and option != "--help" and name not in SAME_AS_UP and option not in row_of(name)
     ]

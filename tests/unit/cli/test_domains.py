@@ -22,18 +22,26 @@ def hosts(call):
 @pytest.mark.parametrize(
     ("args", "code", "exit_code"),
     [
-        (["nothing"], "NotFound", 4),
-        (["Shop!"], "InvalidInput", 3),
+        (["ls", "nothing"], "NotFound", 4),
+        (["ls", "Shop!"], "InvalidInput", 3),
         (["rm", "nothing", "--yes"], "NotFound", 4),
         (["rm", "nothing"], "InvalidInput", 3),
-        (["add", "a.localhost", "nothing", "web"], "NotFound", 4),
-        (["add", "a.localhost", "shop", "wed"], "InvalidComponent", 3),
-        (["add", "no host", "shop", "web"], "InvalidInput", 3),
-        (["add", "a.localhost", "shop", "web", "--port", "81"], "InvalidComponent", 3),
-        (["add", "a.localhost", "shop", "web", "--acme", "--http-only"], "InvalidInput", 3),
-        (["add", "a.localhost", "shop", "web", "--cert", "nowhere.pem", "--key", "nowhere.pem"], "InvalidInput", 3),
-        (["add", "a.localhost", "shop", "web", "--http-only", "--redirect-to", "a.localhost"], "InvalidInput", 3),
-        (["add", "a.localhost", "shop", "web", "--replace"], "NotFound", 4),
+        (["add", "a.localhost", "-a", "nothing", "web"], "NotFound", 4),
+        (["add", "a.localhost", "-a", "shop", "wed"], "InvalidComponent", 3),
+        (["add", "no host", "-a", "shop", "web"], "InvalidInput", 3),
+        (["add", "a.localhost", "-a", "shop", "web", "--port", "81"], "InvalidComponent", 3),
+        (["add", "a.localhost", "-a", "shop", "web", "--acme", "--http-only"], "InvalidInput", 3),
+        (
+            ["add", "a.localhost", "-a", "shop", "web", "--cert", "nowhere.pem", "--key", "nowhere.pem"],
+            "InvalidInput",
+            3,
+        ),
+        (
+            ["add", "a.localhost", "-a", "shop", "web", "--http-only", "--redirect-to", "a.localhost"],
+            "InvalidInput",
+            3,
+        ),
+        (["add", "a.localhost", "-a", "shop", "web", "--replace"], "NotFound", 4),
     ],
 )
 def test_errors_have_code_and_create_no_domain(call, args, code, exit_code):
@@ -45,15 +53,25 @@ def test_errors_have_code_and_create_no_domain(call, args, code, exit_code):
 
 
 def test_adds_lists_replaces_and_removes_domain(call):
-    text = call("domains", "add", "Shop.localhost", "shop", "web", "--http-only").stdout
+    text = call("domains", "create", "-a", "shop", "Shop.localhost", "web", "--http-only").stdout
     assert text == "http://shop.localhost -> shop/web:80: ready\n"
     assert hosts(call) == ["shop.localhost"]
     assert "http://shop.localhost -> web  ready" in call("status", "shop").stdout
     assert [d["url"] for d in document(call("status", "shop", "--json"))["domains"]] == ["http://shop.localhost"]
-    assert "shop/web:80" in call("domains", "shop").stdout
-    again = call("domains", "add", "shop.localhost", "shop", "web", "--http-only", "--json")
+    assert "shop/web:80" in call("domains", "ls", "shop").stdout
+    again = call("domains", "create", "-a", "shop", "shop.localhost", "web", "--http-only", "--json")
     assert (again.exit_code, error_json(again)["code"]) == (5, "AlreadyExists")
-    args = ("domains", "add", "shop.localhost", "shop", "web", "--http-only", "--redirect-to", "www.localhost")
+    args = (
+        "domains",
+        "create",
+        "-a",
+        "shop",
+        "shop.localhost",
+        "web",
+        "--http-only",
+        "--redirect-to",
+        "www.localhost",
+    )
     assert document(call(*args, "--replace", "--json"))["redirect_to"] == "www.localhost"
     assert "-> www.localhost" in call("status", "shop").stdout
     assert call("domains", "rm", "shop.localhost", "--yes").exit_code == 0
@@ -61,11 +79,11 @@ def test_adds_lists_replaces_and_removes_domain(call):
 
 
 def test_internal_ca_prints_browser_warning(call, monkeypatch):
-    args = ("domains", "add", "own.localhost", "shop", "web", "--http-only")
+    args = ("domains", "create", "-a", "shop", "own.localhost", "web", "--http-only")
     added = call(*args, "--json")
-    assert "iarnet ca" not in added.stderr
+    assert "iarnet domains ca" not in added.stderr
     monkeypatch.setattr(ApiClient, "post", lambda *_, **__: document(added) | {"certificate": "internal"})
-    assert "`iarnet ca > iarnet-ca.pem`" in call(*args).stderr
+    assert "`iarnet domains ca > iarnet-ca.pem`" in call(*args).stderr
     call("domains", "rm", "own.localhost", "--yes")
 
 
@@ -74,9 +92,9 @@ def test_uploads_certificate_from_files(call, tmp_path):
     for name, text in (("chain.pem", chain), ("key.pem", key)):
         (tmp_path / name).write_text(text)
     args = ("--cert", str(tmp_path / "chain.pem"), "--key", str(tmp_path / "key.pem"), "--json")
-    wrong = call("domains", "add", "other.localhost", "shop", "web", *args)
+    wrong = call("domains", "create", "-a", "shop", "other.localhost", "web", *args)
     assert error_json(wrong)["code"] == "InvalidCertificate"
-    found = document(call("domains", "add", "files.localhost", "shop", "web", *args))
+    found = document(call("domains", "create", "-a", "shop", "files.localhost", "web", *args))
     assert (found["certificate"], found["state"], found["url"]) == ("uploaded", "ready", "https://files.localhost")
     assert "Upload a new one" in found["warning"]
     assert key not in json.dumps(found)

@@ -9,10 +9,9 @@ from typer.testing import CliRunner
 from iarnet.analysis import overrides
 from iarnet.analysis.declarations.schedules import SCHEDULE_KEYS
 from iarnet.cli.command_tree import HELP_SECTIONS
-from tests.support.cli import app
+from tests.support.cli import GROUPS, LEAVES, app
 
 COMMANDS = get_command(app).commands
-GROUPS = {name: command.commands for name, command in COMMANDS.items() if hasattr(command, "commands")}
 
 
 def help_text(*path: str) -> str:
@@ -26,20 +25,20 @@ def test_every_command_is_in_exactly_one_section() -> None:
     assert all(f"\n{title}:\n" in help_text() for title in HELP_SECTIONS)
 
 
-@pytest.mark.parametrize("group", ["", *GROUPS])
-def test_summaries_fit_on_one_line_at_80_columns(group: str) -> None:
-    text = help_text(*group.split())
+@pytest.mark.parametrize("group", [(), *GROUPS], ids=" ".join)
+def test_summaries_fit_on_one_line_at_80_columns(group: tuple[str, ...]) -> None:
+    text = help_text(*group)
     assert max(map(len, text.splitlines())) <= 80
-    for name, command in GROUPS.get(group, COMMANDS).items():
+    for name, command in (GROUPS[group].commands if group else COMMANDS).items():
         summary = command.help.splitlines()[0]
         assert summary.endswith(".")
         assert re.search(rf"^  {name} +{re.escape(summary)}$", text, re.MULTILINE), name
 
 
 def test_help_has_no_parser_notation() -> None:
-    for path in (*([name] for name in COMMANDS), *([group, name] for group in GROUPS for name in GROUPS[group])):
+    for path in (*GROUPS, *LEAVES):
         assert re.findall(r"[{}]|\[\[|<\w[\w ]*>|x[<>]=", help_text(*path)) == [], path
-    assert "Usage: iarnet logs [OPTIONS] APP [COMPONENT]\n" in help_text("logs")
+    assert "Usage: iarnet logs [OPTIONS] [APP]\n" in help_text("logs")
 
 
 def test_set_help_lists_every_override_key() -> None:

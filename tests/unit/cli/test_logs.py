@@ -17,4 +17,4 @@ def test_selects_only_built_component() -> None:
 def test_requires_component_when_several_are_built() -> None:
     with pytest.raises(InvalidInput) as raised:
         find_built_component("shop", [API, {"name": "pages", "image": "iarnet/shop:2"}, DATABASE])
-    assert "iarnet logs shop api --build" in (raised.value.hint or "")
+    assert "iarnet logs shop -c api --build" in (raised.value.hint or "")

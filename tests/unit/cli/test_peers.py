@@ -30,8 +30,8 @@ def record(node):
 
 
 def test_empty_list_says_what_to_do(call):
-    result = call("peers")
-    assert (result.exit_code, result.stdout, "iarnet network init" in result.stderr) == (0, "", True)
+    result = call("network", "peers")
+    assert (result.exit_code, result.stdout, "iarnet network create" in result.stderr) == (0, "", True)
 
 
 def test_list_shows_status_role_and_round_trip_time(call, record):
@@ -39,14 +39,14 @@ def test_list_shows_status_role_and_round_trip_time(call, record):
         build_peer("a", mode="Master", rtt_s=0.0042),
         build_peer("b", verified=False, status="suspect", problem="Cloned."),
     )
-    result = call("peers")
+    result = call("network", "peers")
     first, second, problem = (" ".join(line.split()) for line in result.stdout.splitlines()[1:])
     assert first == "a alive admin 127.0.0.1:50051 default/dc1 1 0% 4.2 ms"
     assert (second.startswith("b suspect unverified"), problem) == (True, "b: Cloned.")
     assert "iarnet network join TOKEN" in result.stderr
 
 
-@pytest.mark.parametrize("command", ["peers", "providers", "events", "peers test id-x"])
+@pytest.mark.parametrize("command", ["network peers", "providers", "network events", "network peers test id-x"])
 @pytest.mark.parametrize("as_json", [False, True])
 def test_text_from_peers_cannot_control_the_terminal(call, record, command, as_json):
     provider = build_provider(HOSTILE, type=HOSTILE, host=HOSTILE)
@@ -67,19 +67,19 @@ def test_watch_prints_only_changes(call, record, monkeypatch):
 
     monkeypatch.setattr(peers, "time", Timer())
     record(build_peer("a"))
-    lines = call("peers", "--watch", "--json").stdout.splitlines()
+    lines = call("network", "peers", "--follow", "--json").stdout.splitlines()
     assert [json.loads(line)["peers"][0]["status"] for line in lines] == ["alive", "dead"]
 
 
 def test_check_fails_if_the_peer_does_not_answer(call, record):
     record(build_peer("a"))
-    silent, own = call("peers", "test", "a"), call("peers", "test", "here")
+    silent, own = call("network", "peers", "test", "a"), call("network", "peers", "test", "here")
     assert (silent.exit_code, "unreachable: The peer did not answer." in silent.stdout) == (1, True)
     assert (own.exit_code, "active allocations: 0" in own.stdout) == (0, True)
 
 
 def test_remove_forgets_only_a_peer_that_is_gone(call, record):
     record(build_peer("a"), build_peer("b", status="left"))
-    assert "would be discovered again" in call("peers", "rm", "a").stderr
-    assert call("peers", "rm", "b").stdout == "Removed peer b.\n"
-    assert [peer["info"]["name"] for peer in json.loads(call("peers", "--json").stdout)["peers"]] == ["a"]
+    assert "would be discovered again" in call("network", "peers", "rm", "a").stderr
+    assert call("network", "peers", "rm", "b").stdout == "Removed peer b.\n"
+    assert [peer["info"]["name"] for peer in json.loads(call("network", "peers", "--json").stdout)["peers"]] == ["a"]

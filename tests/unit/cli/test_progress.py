@@ -87,7 +87,7 @@ def call(flaky, tmp_path):
 
 
 def test_reconnects_after_lost_connection(call):
-    result = call("stop", "shop")
+    result = call("apps", "stop", "shop")
     assert result.exit_code == 0
     assert result.stderr.count("Connection lost") == 2
     assert result.stderr.count("shop/web: starting") == 1
@@ -95,7 +95,7 @@ def test_reconnects_after_lost_connection(call):
 
 
 def test_prints_the_step_instead_of_the_running_status(call):
-    lines = [line for line in call("stop", "shop").stderr.splitlines() if line.startswith("shop: ")]
+    lines = [line for line in call("apps", "stop", "shop").stderr.splitlines() if line.startswith("shop: ")]
     assert lines == ["shop: deploying", "shop: succeeded"]
 
 
@@ -112,7 +112,9 @@ def test_redraws_table_on_terminal(flaky, tmp_path):
     environ = {"HOME": str(tmp_path), "PATH": os.environ["PATH"], "TERM": "xterm-256color"}
     environ |= {"IARNET_SERVER": flaky, "IARNET_TOKEN": "t"}
     code = "from iarnet.cli.main import main; main()"
-    process = subprocess.Popen([sys.executable, "-c", code, "stop", "shop"], env=environ, stdout=slave, stderr=slave)
+    process = subprocess.Popen(
+        [sys.executable, "-c", code, "apps", "stop", "shop"], env=environ, stdout=slave, stderr=slave
+    )
     os.close(slave)
     text = read_all(master)
     assert process.wait(30) == 0

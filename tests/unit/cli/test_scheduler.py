@@ -1,4 +1,4 @@
-"""`iarnet scheduler`, and the options for policies, bids and provider attributes."""
+"""`iarnet providers policies`, and the options for policies, bids and provider attributes."""
 
 import json
 from collections.abc import Callable
@@ -14,12 +14,12 @@ Call = Callable[..., Result]
 
 
 def test_policy_is_set_and_reset(call: Call) -> None:
-    assert "is energy, instead of the configured default" in call("scheduler", "set", "energy").stdout
-    refused = call("scheduler", "set", "cheapest")
+    assert "is energy, instead of the configured default" in call("providers", "policies", "set", "energy").stdout
+    refused = call("providers", "policies", "set", "cheapest")
     assert (refused.exit_code, "first-fit, bin-pack" in refused.stderr) == (3, True)
-    assert json.loads(call("scheduler", "--json").stdout)["policy"] == "energy"
-    assert "is default, as configured" in call("scheduler", "reset").stdout
-    assert "lowest quote" in call("scheduler", "ls").stdout
+    assert json.loads(call("providers", "policies", "--json").stdout)["policy"] == "energy"
+    assert "is default, as configured" in call("providers", "policies", "reset").stdout
+    assert "lowest quote" in call("providers", "policies", "ls").stdout
 
 
 def test_options_and_task_files_set_the_placement(call: Call) -> None:
@@ -28,7 +28,7 @@ def test_options_and_task_files_set_the_placement(call: Call) -> None:
     expected["spread"] = "region"
     assert expected.items() <= submit(call, *options.split(), "busybox")["spec"]["placement"].items()
     text = json.dumps({"tasks": [{"image": "busybox", "count": 2, "placement": expected}]})
-    done = call("tasks", "submit", "-", "--detach", "--json", stdin=text)
+    done = call("tasks", "create", "-", "--detach", "--json", stdin=text)
     assert expected.items() <= json.loads(done.stdout)["tasks"][0]["spec"]["placement"].items()
 
 

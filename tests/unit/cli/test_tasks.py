@@ -95,7 +95,7 @@ def test_task_file_keeps_text_as_written_and_resolves_dependencies(call: Call) -
       - {name: a, image: busybox, command: [sleep, 010], env: {DEBUG: true}, memory: 1Gi, timeout: 1h, count: 2}
       - {image: busybox, depends_on: [a]}
     """
-    first, second, last = json.loads(call("tasks", "submit", "-", "-d", "--json", stdin=text).stdout)["tasks"]
+    first, second, last = json.loads(call("tasks", "create", "-", "-d", "--json", stdin=text).stdout)["tasks"]
     spec = first["spec"]
     assert (spec["command"], spec["env"], spec["timeout_s"]) == (["sleep", "010"], {"DEBUG": "true"}, 3600)
     assert (last["state"], last["dependencies"]) == ("blocked", [first["id"], second["id"]])
@@ -117,7 +117,7 @@ def test_task_file_keeps_text_as_written_and_resolves_dependencies(call: Call) -
     ],
 )
 def test_error_in_a_task_file_names_its_line(call: Call, entry: str, text: str) -> None:
-    done = call("tasks", "submit", "-", stdin=f"tasks:\n- image: busybox\n  {entry}\n")
+    done = call("tasks", "create", "-", stdin=f"tasks:\n- image: busybox\n  {entry}\n")
     assert (done.exit_code, text in done.stderr, "standard input:3" in done.stderr) == (125, True, True), done.stderr
 
 
@@ -132,7 +132,7 @@ def test_device_needs_survive_a_template_file(call: Call) -> None:
 
 def test_cycle_in_a_task_file_is_refused(call: Call) -> None:
     text = "tasks: [{name: a, image: x, depends_on: [b]}, {name: b, image: x, depends_on: [a]}]"
-    assert "DependencyCycle" in call("tasks", "submit", "-", stdin=text).stderr
+    assert "DependencyCycle" in call("tasks", "create", "-", stdin=text).stderr
 
 
 def test_template_round_trips_and_options_override_it(call: Call) -> None:

@@ -16,45 +16,51 @@ def error_json(result):
 
 
 def added(call):
-    return [r["id"] for r in document(call("routes", "--json"))["routes"] if not r["derived"]]
+    return [r["id"] for r in document(call("domains", "routes", "--json"))["routes"] if not r["derived"]]
 
 
 @pytest.fixture
 def canary(call):
     """Add a route and remove it after the test."""
-    created = document(call("routes", "add", "shop", "web", "--id", "canary", "--path", "/canary", "--json"))
+    created = document(
+        call("domains", "routes", "create", "-a", "shop", "web", "--id", "canary", "--path", "/canary", "--json")
+    )
     yield created
-    call("routes", "rm", "canary", "--yes")
+    call("domains", "routes", "rm", "canary", "--yes")
 
 
 @pytest.mark.parametrize(
     ("args", "code", "exit_code"),
     [
-        (["routes", "nothing"], "NotFound", 4),
-        (["endpoints", "nothing"], "NotFound", 4),
-        (["routes", "rm", "nothing", "--yes"], "NotFound", 4),
-        (["routes", "add", "nothing", "web"], "NotFound", 4),
-        (["routes", "add", "shop", "web", "--id", "nothing", "--replace"], "NotFound", 4),
-        (["routes", "rm", "shop/web/80/tcp", "--yes"], "Conflict", 5),
-        (["routes", "add", "shop", "web", "--to", "web@9"], "Conflict", 5),
-        (["routes", "rm", "nothing"], "InvalidInput", 3),
-        (["routes", "Shop!"], "InvalidInput", 3),
-        (["endpoints", "Shop!"], "InvalidInput", 3),
-        (["routes", "add", "Shop!", "web"], "InvalidInput", 3),
-        (["routes", "add", "shop", "wed"], "InvalidComponent", 3),
-        (["routes", "add", "shop", "web", "--to", "wed=10"], "InvalidComponent", 3),
-        (["routes", "add", "shop", "web", "--to", "web=many"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--to", "web=0"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--mirror", "wed"], "InvalidComponent", 3),
-        (["routes", "add", "shop", "web", "--port", "81"], "InvalidComponent", 3),
-        (["routes", "add", "shop", "web", "--path", "orders"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--header", "x-beta"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--header", "x y=z"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--cookie", "a=b", "--cookie", "a=c"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--host", "no host"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--timeout", "-1"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--id", "No"], "InvalidInput", 3),
-        (["routes", "add", "shop", "web", "--replace"], "InvalidInput", 3),
+        (["domains", "routes", "ls", "nothing"], "NotFound", 4),
+        (["services", "endpoints", "nothing"], "NotFound", 4),
+        (["domains", "routes", "rm", "nothing", "--yes"], "NotFound", 4),
+        (["domains", "routes", "create", "-a", "nothing", "web"], "NotFound", 4),
+        (["domains", "routes", "create", "-a", "shop", "web", "--id", "nothing", "--replace"], "NotFound", 4),
+        (["domains", "routes", "rm", "shop/web/80/tcp", "--yes"], "Conflict", 5),
+        (["domains", "routes", "create", "-a", "shop", "web", "--to", "web@9"], "Conflict", 5),
+        (["domains", "routes", "rm", "nothing"], "InvalidInput", 3),
+        (["domains", "routes", "ls", "Shop!"], "InvalidInput", 3),
+        (["services", "endpoints", "Shop!"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "Shop!", "web"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "wed"], "InvalidComponent", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--to", "wed=10"], "InvalidComponent", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--to", "web=many"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--to", "web=0"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--mirror", "wed"], "InvalidComponent", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--port", "81"], "InvalidComponent", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--path", "orders"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--header", "x-beta"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--header", "x y=z"], "InvalidInput", 3),
+        (
+            ["domains", "routes", "create", "-a", "shop", "web", "--cookie", "a=b", "--cookie", "a=c"],
+            "InvalidInput",
+            3,
+        ),
+        (["domains", "routes", "create", "-a", "shop", "web", "--host", "no host"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--timeout", "-1"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--id", "No"], "InvalidInput", 3),
+        (["domains", "routes", "create", "-a", "shop", "web", "--replace"], "InvalidInput", 3),
     ],
 )
 def test_errors_have_code_and_create_no_route(call, args, code, exit_code):
@@ -68,9 +74,9 @@ def test_errors_have_code_and_create_no_route(call, args, code, exit_code):
 
 
 def test_rejects_duplicate_id_and_match(call, canary):
-    again = call("routes", "add", "shop", "web", "--id", "canary", "--path", "/other", "--json")
+    again = call("domains", "routes", "create", "-a", "shop", "web", "--id", "canary", "--path", "/other", "--json")
     assert (again.exit_code, error_json(again)["code"]) == (5, "AlreadyExists")
-    duplicate = call("routes", "add", "shop", "web", "--path", "/canary", "--json")
+    duplicate = call("domains", "routes", "create", "-a", "shop", "web", "--path", "/canary", "--json")
     assert (duplicate.exit_code, error_json(duplicate)["code"], error_json(duplicate)["where"]) == (
         5,
         "Conflict",
@@ -81,13 +87,13 @@ def test_rejects_duplicate_id_and_match(call, canary):
 @pytest.mark.parametrize(
     "args",
     [
-        ["routes", "--frob"],
-        ["routes", "shop", "web"],
-        ["routes", "add", "shop"],
-        ["routes", "rm"],
-        ["routes", "add", "shop", "web", "--retries", "11"],
-        ["routes", "add", "shop", "web", "--timeout", "soon"],
-        ["endpoints", "shop", "web"],
+        ["domains", "routes", "--frob"],
+        ["domains", "routes", "ls", "shop", "web"],
+        ["domains", "routes", "create", "-a", "shop"],
+        ["domains", "routes", "rm"],
+        ["domains", "routes", "create", "-a", "shop", "web", "--retries", "11"],
+        ["domains", "routes", "create", "-a", "shop", "web", "--timeout", "soon"],
+        ["services", "endpoints", "shop", "web"],
     ],
 )
 def test_usage_error_exits_with_2(call, args):
@@ -95,30 +101,34 @@ def test_usage_error_exits_with_2(call, args):
 
 
 def test_routes_are_listed_with_and_without_ls(call, canary):
-    found = document(call("routes", "ls", "shop", "--json"))
+    found = document(call("domains", "routes", "ls", "shop", "--json"))
     assert [(r["id"], r["derived"]) for r in found["routes"]] == [("shop/web/80/tcp", True), ("canary", False)]
-    assert document(call("routes", "shop", "--json")) == document(call("routes", "--json")) == found
-    assert document(call("routes", "idle", "--json")) == {"routes": []}
-    assert "No routes" in call("routes", "idle").stdout
+    assert (
+        document(call("domains", "routes", "ls", "shop", "--json"))
+        == document(call("domains", "routes", "--json"))
+        == found
+    )
+    assert document(call("domains", "routes", "ls", "idle", "--json")) == {"routes": []}
+    assert "No routes" in call("domains", "routes", "ls", "idle").stdout
 
 
 def test_route_row_shows_match_and_backends(call):
     options = ["--path", "/orders", "--host", "shop.example", "--header", "x-beta=yes", "--cookie", "group=b"]
     options += ["--to", "web:80=90", "--to", "web@r1=10", "--mirror", "web", "--timeout", "2.5", "--retries", "0"]
-    created = document(call("routes", "add", "shop", "web", *options, "--json"))
+    created = document(call("domains", "routes", "create", "-a", "shop", "web", *options, "--json"))
     assert created | {"id": "shop-web-orders", "hosts": ["shop.example"], "timeout_s": 2.5, "retries": 0} == created
     assert [(b["port"], b["revision"], b["weight"]) for b in created["to"]] == [(80, None, 90), (80, 1, 10)]
-    rows = {line.split()[0]: " ".join(line.split()) for line in call("routes").stdout.splitlines()}
+    rows = {line.split()[0]: " ".join(line.split()) for line in call("domains", "routes").stdout.splitlines()}
     conditions = "http web:80/orders host=shop.example x-beta=yes cookie group=b"
     expected = f"shop-web-orders shop/web {conditions} web:80 90%, web:80@r1 10%, mirror web 2.5 s 0 localhost:20080"
     assert rows["shop-web-orders"] == expected
     assert rows["shop/web/80/tcp"] == "shop/web/80/tcp shop/web http web:80 web:80 localhost:20080"
-    assert call("routes", "rm", "shop-web-orders", "--yes").stdout == "Removed route shop-web-orders.\n"
+    assert call("domains", "routes", "rm", "shop-web-orders", "--yes").stdout == "Removed route shop-web-orders.\n"
     assert added(call) == []
 
 
 def test_prints_circuit_breaker_notes(call):
-    assert call("routes").stderr.splitlines() == [
+    assert call("domains", "routes").stderr.splitlines() == [
         "shop/web/80/tcp: circuit breaker open: limit of 2 concurrent requests reached",
         "shop/web/80/tcp: 3 rejected by circuit breakers",
     ]
@@ -129,20 +139,34 @@ def test_backend_defaults_to_component(canary):
 
 
 def test_a_route_is_replaced_in_place(call, canary):
-    result = call("routes", "add", "shop", "web", "--id", "canary", "--path", "/v2", "--to", "web@1", "--replace")
+    result = call(
+        "domains",
+        "routes",
+        "create",
+        "-a",
+        "shop",
+        "web",
+        "--id",
+        "canary",
+        "--path",
+        "/v2",
+        "--to",
+        "web@1",
+        "--replace",
+    )
     assert result.stdout == "canary: http web:80/v2 -> web:80@r1\n"
     assert added(call) == ["canary"]
 
 
 def test_endpoints_show_health_and_load(call):
-    found = document(call("endpoints", "shop", "--json"))["endpoints"]
+    found = document(call("services", "endpoints", "shop", "--json"))["endpoints"]
     assert [(e["instance"], e["health"], e["load"]["requests_total"]) for e in found] == [
         ("iarnet-shop-web-r1-0", "healthy", 1234)
     ]
-    row = " ".join(call("endpoints").stdout.splitlines()[1].split())
+    row = " ".join(call("services", "endpoints").stdout.splitlines()[1].split())
     where = "iarnet-shop-web-r1-0 shop/web active healthy 10.210.8.3:80 100 r1"
     assert row == f"{where} 2 on 3 connections 1234 0"
-    assert "No endpoints" in call("endpoints", "idle").stdout
+    assert "No endpoints" in call("services", "endpoints", "idle").stdout
 
 
 def test_parses_backends_strictly():

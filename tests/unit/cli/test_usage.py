@@ -21,10 +21,10 @@ async def record(node):
 
 def test_lists_applications_and_summarizes_history(node, call):
     asyncio.run(record(node))
-    assert ["idle", "0", *"-----"] in [line.split() for line in call("usage").stdout.splitlines()]
-    rows = [line.split() for line in call("usage", "shop", "--range", "15m").stdout.splitlines()[1:]]
+    assert ["idle", "0", *"-----"] in [line.split() for line in call("apps", "metrics").stdout.splitlines()]
+    rows = [line.split() for line in call("apps", "metrics", "shop", "--since", "15m").stdout.splitlines()[1:]]
     assert rows == [["web", "cpu", *["250m"] * 3], ["web", "memory", *["1.5", "MiB"] * 3]]
-    assert call("usage", "idle", "--range", "30d").stdout == "No usage was recorded in the last 30d.\n"
+    assert call("apps", "metrics", "idle", "--since", "30d").stdout == "No usage was recorded in the last 30d.\n"
 
 
 @pytest.mark.parametrize(
@@ -33,11 +33,11 @@ def test_lists_applications_and_summarizes_history(node, call):
         (["nothing"], "NotFound"),
         (["--provider", "nothing"], "NotFound"),
         (["shop", "--provider", "memory"], "InvalidInput"),
-        (["--range", "1h"], "InvalidInput"),
+        (["--since", "1h"], "InvalidInput"),
     ],
 )
 def test_errors_have_a_code(call, args, code):
-    assert json.loads(call("usage", *args, "--json").stderr.splitlines()[-1])["error"]["code"] == code
+    assert json.loads(call("apps", "metrics", *args, "--json").stderr.splitlines()[-1])["error"]["code"] == code
 
 
 def test_uptime_has_two_units():

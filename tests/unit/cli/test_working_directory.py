@@ -154,7 +154,7 @@ def test_clients_find_a_confirmed_node_and_ignore_later_changes(file, tmp_path):
 def test_showing_a_file_does_not_confirm_it(file, tmp_path):
     file.write_text("git: {max_files: 7}")
     environ = {"IARNET_CONTEXTS_FILE": str(tmp_path / "contexts.json")}
-    assert CliRunner().invoke(program, ["config", "--config", "config.yaml"], env=environ).exit_code == 0
+    assert CliRunner().invoke(program, ["node", "config", "--config", "config.yaml"], env=environ).exit_code == 0
     assert start(file, **environ).git.max_files != 7
 
 

@@ -33,7 +33,7 @@ def load(tmp_path):
         ("logging:\n  rotation:\n    maxsize: 1", 3, "`logging.rotation.maxsize`", "`logging.rotation.maxSize`"),
         ("max_bytes: 1", 1, "Unknown key `max_bytes`", "`git.max_bytes`"),
         ("resource_limits:\n  memory_bytes: 1", 2, "Unknown key", "`resource_limits.memory`"),
-        ("zzz: 1", 1, "Unknown key `zzz`", "`iarnet config` to list"),
+        ("zzz: 1", 1, "Unknown key `zzz`", "`iarnet node config` to list"),
         ("mode: a\nmode: b", 2, "Duplicate key `mode`", ":1"),
         ("mode: swarm", 1, "must be '', 'standalone' or 'k8s', not \"swarm\"", ""),
         ("listen_addr: '8083'", 1, "must look like :8083", ""),

@@ -84,7 +84,8 @@ def test_image_tags_match_project_version() -> None:
 def settings_of(service: str, home: Path) -> Settings:
     """Load a service's settings as its container would. Raises `InvalidConfig` for invalid ones."""
     environ = {key: str(value) for key, value in SERVICES[service]["environment"].items()}
-    [role] = SERVICES[service]["command"]
+    group, role = SERVICES[service]["command"]
+    assert group == "node"
     return roles.apply_process_role(load_settings(None, {"HOME": str(home), **environ}, {}).settings, role)
 
 

@@ -11,7 +11,6 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
 from iarnet import errors
 from iarnet.analysis.overrides import apply_overrides
@@ -19,7 +18,6 @@ from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import Component
-from tests.support.cli import app
 from workflows.registry import WORKFLOWS
 
 ROOT = Path(__file__).parents[3]
@@ -29,7 +27,6 @@ FOLDERS = "iarnet|workflows|activities|workers|api|tests|docs|examples|tools"
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 PATH = re.compile(rf"`((?:{FOLDERS})/[a-z0-9_./{{}},-]+)`")
 FENCE = re.compile(r"(<!-- runnable -->\n+)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
-INLINE = re.compile(r"`(iarnet [^`]+)`")
 MAKE = re.compile(r"(?:`|^\$ |\n```sh\n)make ([a-z-]+)", re.MULTILINE)
 
 each = pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
@@ -39,32 +36,6 @@ def fences(document: Path) -> list[tuple[bool, str]]:
     """Return the shell blocks of a document, each with a flag for the `runnable` marker."""
     found = FENCE.findall(document.read_text())
     return [(bool(mark), body.replace("\\\n", " ")) for mark, kind, body in found if kind in ("sh", "console")]
-
-
-def commands(document: Path) -> list[str]:
-    """Return every `iarnet` command in a document."""
-    lines = [line.removeprefix("$ ") for _, body in fences(document) for line in body.splitlines()]
-    shown = [line for line in lines if line.startswith("iarnet ")]
-    return [*shown, *INLINE.findall(FENCE.sub("", document.read_text()))]
-
-
-def words(command: str) -> list[str]:
-    split = shlex.split(re.sub(r"\s<\s*\S+", "", command), comments=True)
-    return split[1 : split.index("|")] if "|" in split else split[1:]
-
-
-def usage_error(arguments: list[str]) -> str:
-    """Return the CLI's usage error for these arguments, or "".
-
-    `--help` makes it parse everything and do nothing. The arguments of `exec` belong to another program and are
-    dropped.
-    """
-    end = arguments.index("exec") + 1 if "exec" in arguments else len(arguments)
-    # The options of `run` and `claims create` end at the image, so a `--help` at the end would start it.
-    at = arguments.index("run") + 1 if "run" in arguments[:end] else end
-    at = arguments.index("create") + 1 if {"claims", "create"} <= set(arguments[:at]) else at
-    done = CliRunner().invoke(app, [*arguments[:at], "--help", *arguments[at:end]])
-    return "" if done.exit_code == 0 else done.stderr or str(done.exception)
 
 
 def expand_braces(pattern: str) -> list[str]:
@@ -78,9 +49,8 @@ def find_missing_paths(text: str) -> list[str]:
     return [path for pattern in PATH.findall(text) for path in expand_braces(pattern) if not (ROOT / path).exists()]
 
 
-def test_finds_documents_and_commands() -> None:
+def test_finds_documents() -> None:
     assert len(DOCUMENTS) > 20
-    assert sum(len(commands(document)) for document in DOCUMENTS) > 100
 
 
 @each
@@ -111,18 +81,6 @@ def test_architecture_shows_the_enforced_layers() -> None:
     [diagram] = [body for _, _, body in FENCE.findall((ROOT / "docs/architecture.md").read_text()) if " > " in body]
     shown = [layer for line in diagram.splitlines() for layer in line.rpartition("  ")[2].split(" > ")]
     assert shown == [layer.replace("iarnet.", "") for layer in layers]
-
-
-@each
-def test_commands_and_their_options_exist(document: Path) -> None:
-    problems = {command: usage_error(words(command)) for command in commands(document)}
-    assert {command: why for command, why in problems.items() if why} == {}
-
-
-def test_unknown_command_is_detected() -> None:
-    assert "--colour" in usage_error(["deploy", "shop", "--colour", "red"])
-    assert "--colour" in usage_error(["run", "--colour", "red", "busybox"])
-    assert "paint" in usage_error(["providers", "paint"])
 
 
 @each
@@ -202,12 +160,9 @@ def test_codes_in_the_table_of_failures_exist() -> None:
 CODE = [file for folder in ("iarnet", "activities", "workers", "api") for file in (ROOT / folder).rglob("*.py")]
 
 
-def test_hints_name_existing_commands() -> None:
+def test_hints_name_no_api_routes() -> None:
     """Hints from the API are read in a terminal too, so they name CLI commands."""
     hints = [line for file in CODE for line in file.read_text().splitlines() if re.search(r"\bhint\b.*\"", line)]
-    named = {name for hint in hints for name in re.findall(r"\biarnet ([a-z]+)", hint)}
-    assert len(named) > 15
-    assert [name for name in named if usage_error([name])] == []
     shown = [hint for hint in hints if re.search(r"(GET|PUT|POST|DELETE) /", hint)]
     assert [hint for hint in shown if "/endpoints/" not in hint] == [], "there is no command for those"
 

@@ -47,8 +47,8 @@ class FakeNode:
     def _get(self, _path: str) -> Any:
         return {"apps": [{"name": name, "status": status} for name, status in self.apps.items()]}
 
-    def _iarnet(self, verb: str, app: str) -> int:
-        self.commands.append((verb, app))
+    def _iarnet(self, group: str, verb: str, app: str) -> int:
+        self.commands.append((group, verb, app))
         if app == self.failing_app:
             return 1
         self.apps[app] = {"cancel": "running", "stop": "stopped"}[verb]
@@ -61,14 +61,14 @@ def test_down_stops_apps_of_exited_node(state_dir: Path, monkeypatch: pytest.Mon
     assert node.commands == [], "without a data directory, no node is started"
     (state_dir / "data").mkdir()
     assert quickstart.main(["down"]) == 0
-    assert node.commands == [("up",), ("stop", "shop")]
+    assert node.commands == [("up",), ("apps", "stop", "shop")]
 
 
 def test_down_cancels_running_deployment_first(state_dir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (state_dir / "data").mkdir()
     node = FakeNode(monkeypatch, shop="deploying")
     assert quickstart.main(["down"]) == 0
-    assert node.commands[1:] == [("cancel", "shop"), ("stop", "shop")]
+    assert node.commands[1:] == [("deployments", "cancel", "shop"), ("apps", "stop", "shop")]
 
 
 def test_down_fails_if_an_app_does_not_stop(

@@ -60,7 +60,10 @@ class IngressRejectionReporter:
         }
         for host, reason in {**self.excluded_domains, **https_errors}.items():
             if host:  # an empty host means that the listener was rejected
-                hint = "Run `iarnet routes` to list the domain's routes, and fix the one that the error refers to."
+                hint = (
+                    "Run `iarnet domains routes` to list the domain's routes, "
+                    "and fix the one that the error refers to."
+                )
                 yield GatewayRefused(f"{host} cannot be served: {reason}", where=host, hint=hint)
 
 

@@ -96,8 +96,8 @@ def run_docker_compose(program: Path, docker_url: str, source: Repository) -> It
 def run_iarnet(node: NodeProcess, source: Repository) -> Iterator[Iarnet]:
     """Import the repository, and afterwards delete the application."""
     app = f"{source.path.name}-{node.name}"
-    node.ok("import", source.url, "--name", app)
+    node.ok("apps", "import", source.url, "--name", app)
     try:
         yield Iarnet(node, app)
     finally:
-        node.ok("delete", app, "--delete-data", "--yes")
+        node.ok("apps", "rm", app, "--delete-data", "--yes")

@@ -62,7 +62,7 @@ def test_all_missing_variables_are_reported_with_message_and_line() -> None:
         "EMPTY (compose.yaml:8): not empty; C (web.env:3): for Y."
     )
     assert refused.value.where == "compose.yaml:7"
-    assert "iarnet env set shop A=VALUE B=VALUE EMPTY=VALUE C=VALUE" in refused.value.hint
+    assert "iarnet env set -a shop A=VALUE B=VALUE EMPTY=VALUE C=VALUE" in refused.value.hint
 
 
 @pytest.mark.parametrize("sample", [".env.example", "sample.env"])

@@ -1,4 +1,4 @@
-"""`iarnet login`, contexts and `iarnet audit`, against a served API."""
+"""`iarnet login`, contexts and `iarnet admin audit`, against a served API."""
 
 import asyncio
 import json
@@ -84,7 +84,14 @@ async def ada(cli: Cli, api: httpx.AsyncClient) -> Cli:
 async def test_login_whoami_and_logout(ada: Cli, api: httpx.AsyncClient) -> None:
     assert ada.file.path.stat().st_mode & 0o777 == 0o600
     assert PASSWORD not in ada.file.path.read_text()
-    assert (await ada.call("whoami")).stdout.split()[:6] == ["User:", "ada", "Server:", ada.url, "Context:", "lab"]
+    assert (await ada.call("context", "show")).stdout.split()[:6] == [
+        "User:",
+        "ada",
+        "Server:",
+        ada.url,
+        "Context:",
+        "lab",
+    ]
     credential = ada.file.read().get("lab").credential
     assert credential
     assert credential.token not in (await ada.call("context", "ls", "--json")).output
@@ -93,7 +100,7 @@ async def test_login_whoami_and_logout(ada: Cli, api: httpx.AsyncClient) -> None
     await ada.json("logout")
     assert not await is_accepted(api, credential.token)
     assert credential.refresh_token not in ada.file.path.read_text()
-    assert "iarnet login --context lab" in (await ada.call("whoami")).stderr
+    assert "iarnet login --context lab" in (await ada.call("context", "show")).stderr
 
 
 async def test_concurrent_commands_refresh_once(ada: Cli, context: ApiContext, clock: Clock) -> None:
@@ -128,13 +135,15 @@ async def test_streams_use_a_renewed_token(ada: Cli, api: httpx.AsyncClient, clo
 
 async def test_credential_goes_only_to_its_server(ada: Cli, api: httpx.AsyncClient) -> None:
     alias = ada.url.replace("127.0.0.1", "localhost")
-    assert (await ada.json("whoami", "--server", ada.url))["name"] == "ada"
-    assert "No token is configured" in (await ada.call("whoami", "--server", alias)).stderr
-    assert (await ada.call("whoami", "--server", alias, "--context", "lab")).exit_code == 3
-    assert (await ada.json("whoami", "--context", "lab", IARNET_SERVER=alias, IARNET_TOKEN=TOKEN))["name"] == "ada"
+    assert (await ada.json("context", "show", "--server", ada.url))["name"] == "ada"
+    assert "No token is configured" in (await ada.call("context", "show", "--server", alias)).stderr
+    assert (await ada.call("context", "show", "--server", alias, "--context", "lab")).exit_code == 3
+    assert (await ada.json("context", "show", "--context", "lab", IARNET_SERVER=alias, IARNET_TOKEN=TOKEN))[
+        "name"
+    ] == "ada"
     credential, running = ada.file.read().get("lab").credential, ada.create_session().client
     await ada.json("context", "set", "lab", "--server", alias)
-    assert "not signed in" in (await ada.call("whoami")).stderr
+    assert "not signed in" in (await ada.call("context", "show")).stderr
     assert credential
     assert not await is_accepted(api, credential.token)
     with pytest.raises(Unauthorized, match="session has ended"):
@@ -146,8 +155,8 @@ async def test_data_directory_selects_the_local_node(ada: Cli, tmp_path: Path) -
     (tmp_path / "token").write_text(TOKEN)
     with publish_address(tmp_path / "address", ada.url):
         local = {"IARNET_DATA_DIR": str(tmp_path)}
-        assert (await ada.json("whoami", **local))["name"] == "local-admin"
-        assert (await ada.json("whoami", IARNET_CONTEXT="lab", **local))["name"] == "ada"
+        assert (await ada.json("context", "show", **local))["name"] == "local-admin"
+        assert (await ada.json("context", "show", IARNET_CONTEXT="lab", **local))["name"] == "ada"
         assert "IARNET_DATA_DIR overrides" in (await ada.call("context", "use", "lab", **local)).stderr
     await ada.json("context", "rm", "lab")
     listed = await ada.json("context")
@@ -158,12 +167,14 @@ async def test_project_comes_from_the_flag_the_environment_or_the_context(cli: C
     for name in ("a", "b", "c"):
         await context.store.projects.create(name)
     await cli.json("login", cli.url, "--token", "-", "--project", "a", stdin=TOKEN)
-    await cli.json("secrets", "set", "key", stdin="value")
-    await cli.json("secrets", "set", "key", stdin="value", IARNET_PROJECT="b")
-    await cli.json("secrets", "set", "key", "--project", "c", stdin="value", IARNET_PROJECT="b")
-    records = (await cli.json("audit", "ls", "--project", "", "--action", "secret", "--since", "1h"))["records"]
+    await cli.json("env", "secrets", "set", "key", stdin="value")
+    await cli.json("env", "secrets", "set", "key", stdin="value", IARNET_PROJECT="b")
+    await cli.json("env", "secrets", "set", "key", "--project", "c", stdin="value", IARNET_PROJECT="b")
+    records = (await cli.json("admin", "audit", "ls", "--project", "", "--action", "secret", "--since", "1h"))[
+        "records"
+    ]
     assert [record["project"] for record in records] == ["c", "b", "a"]
-    assert len((await cli.call("audit")).stdout.splitlines()) == 2
+    assert len((await cli.call("admin", "audit")).stdout.splitlines()) == 2
 
 
 @pytest.mark.parametrize(
@@ -188,10 +199,10 @@ async def test_bad_input_stores_nothing(cli: Cli, args: tuple[str, ...], message
 async def test_refuses_an_unprotected_or_damaged_file(cli: Cli) -> None:
     await cli.json("login", cli.url, "--token", TOKEN)
     cli.file.path.chmod(0o644)
-    assert "chmod 600" in (await cli.call("whoami")).stderr
+    assert "chmod 600" in (await cli.call("context", "show")).stderr
     cli.file.path.chmod(0o600)
     cli.file.path.write_text(cli.file.path.read_text()[:-9])
-    result = await cli.call("whoami")
+    result = await cli.call("context", "show")
     assert ("damaged" in result.stderr, TOKEN in result.output) == (True, False)
 
 
@@ -202,8 +213,8 @@ async def test_waits_for_retry_after(ada: Cli, app: FastAPI, monkeypatch: pytest
     for rate, exit_code, message in (("1/30seconds", 0, "Retrying in 30 s"), ("1/hour", 3, "Retry in 3600 s")):
         limiter = RateLimiter.from_settings(RateLimitSettings(per_principal=rate), clock)
         app.state.context = replace(app.state.context, rate_limiter=limiter)
-        await ada.json("whoami")
-        result = await ada.call("whoami")
+        await ada.json("context", "show")
+        result = await ada.call("context", "show")
         assert (result.exit_code, message in result.stderr) == (exit_code, True)
     assert (clock() - start).total_seconds() == 30
 
@@ -211,13 +222,13 @@ async def test_waits_for_retry_after(ada: Cli, app: FastAPI, monkeypatch: pytest
 async def test_verifies_the_node_and_an_export(cli: Cli, tmp_path: Path) -> None:
     await cli.json("login", cli.url, "--token", TOKEN)
     for name in ("a", "b", "c"):
-        await cli.json("secrets", "set", name, stdin="value")
+        await cli.json("env", "secrets", "set", name, stdin="value")
     checkpoint, export = tmp_path / "checkpoint.json", tmp_path / "audit.jsonl"
-    checkpoint.write_text((await cli.call("audit", "checkpoint")).stdout)
-    lines = (await cli.call("audit", "export")).stdout.splitlines(keepends=True)
+    checkpoint.write_text((await cli.call("admin", "audit", "checkpoint")).stdout)
+    lines = (await cli.call("admin", "audit", "export")).stdout.splitlines(keepends=True)
 
     async def verify(*args: str) -> tuple[int, str]:
-        result = await cli.call("audit", "verify", *args, "--checkpoint", str(checkpoint))
+        result = await cli.call("admin", "audit", "verify", *args, "--checkpoint", str(checkpoint))
         return result.exit_code, result.stdout
 
     for content, exit_code, message in (
@@ -253,5 +264,5 @@ async def test_single_sign_on(cli: Cli, app: FastAPI, tmp_path: Path, monkeypatc
         assert "access_denied" in (await cli.call("login", cli.url, "--sso")).stderr
         monkeypatch.setattr("webbrowser.open", partial(browse, "u1"))
         await cli.json("login", cli.url, "--sso")
-    caller = await cli.json("whoami")
+    caller = await cli.json("context", "show")
     assert (caller["name"], caller["credential"]) == ("oidc:ada", "oidc")

@@ -66,7 +66,7 @@ async def test_expired_key_gets_a_next_step_and_no_password_prompt(context: ApiC
     later = replace(context, clock=lambda: context.clock() + timedelta(hours=8, seconds=1))
     response = await call_ui(later, await create_key(context))
     assert (response.status_code, "www-authenticate" in response.headers) == (403, False)
-    assert "iarnet temporal ui" in response.text
+    assert "iarnet node temporal ui" in response.text
 
 
 async def test_key_ends_with_the_role(context: ApiContext) -> None:

@@ -5,7 +5,7 @@ import pytest
 from iarnet.data.resources.hints import adapt_failure
 from iarnet.models.deployment import DeploymentFailure
 
-AGAIN = "Fix the cause, then run `iarnet resources update main`, with --set for each setting that is to change."
+AGAIN = "Fix the cause, then run `iarnet resources set main`, with --set for each setting that is to change."
 
 
 @pytest.mark.parametrize(
@@ -14,7 +14,7 @@ AGAIN = "Fix the cause, then run `iarnet resources update main`, with --set for 
         ("Add a provider.", "Add a provider."),
         (
             "Raise the memory limit: `iarnet retry main --set server.memory=512Mi`.",
-            "Raise the memory limit: `iarnet resources update main --set memory=512Mi`.",
+            "Raise the memory limit: `iarnet resources set main --set memory=512Mi`.",
         ),
         ("Run `iarnet retry` to resume. If it is wrong: `iarnet retry main --set server.health.path=/…`.", AGAIN),
         (

@@ -12,7 +12,7 @@ from iarnet.scheduling.queue.task_queue import plan_dispatch
 from iarnet.tasks.group_turns import GroupTurns
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
-WAITS = "Waiting for its turn in group lab. See `iarnet groups show lab`."
+WAITS = "Waiting for its turn in group lab. See `iarnet network groups show lab`."
 
 
 def build_state(id: str, **fields: Any) -> ProviderState:

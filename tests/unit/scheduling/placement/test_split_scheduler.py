@@ -47,7 +47,12 @@ def place(demands: list[PlacementDemand], states: list[ProviderState], **more: A
         ({"constraints": PlacementConstraints(regions=("eu",))}, {"region": "us"}, {"region": "eu"}, "has us"),
         ({"constraints": PlacementConstraints(labels={"k": "v"})}, {}, {"labels": {"k": "v"}}, "label k=v"),
         ({"architectures": ("arm64",)}, {}, {"architecture": "arm64"}, "built for arm64, provider is amd64"),
-        ({"needs_secrets": True}, {"trusted_with_secrets": False, "node_id": "n1"}, {}, "`iarnet network trust n1`"),
+        (
+            {"needs_secrets": True},
+            {"trusted_with_secrets": False, "node_id": "n1"},
+            {},
+            "`iarnet network trust add n1`",
+        ),
         ({"peer_refusal": "a runtime"}, {"node_id": "n1"}, {}, "needs a runtime, which peers do not allow"),
         ({"pod_refusal": "runs as the user www"}, {"type": "kubernetes"}, {}, "web runs as the user www"),
         ({"container_options": ("tty",)}, {"capabilities": ProviderCapabilities(container_options=())}, {}, "tty"),

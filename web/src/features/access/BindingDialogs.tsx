@@ -73,7 +73,7 @@ export function BindingDialog({ binding, user = "", onClose }: BindingDialogProp
       description={t("bindings.effect")}
       confirmLabel={t(binding ? "save" : "bindings.grantLabel")}
       disabled={!roles}
-      cli={["roles", "grant", role, ...buildOptions(draft), ...repeat("--permission", permissions)]}
+      cli={["admin", "roles", "grant", role, ...buildOptions(draft), ...repeat("--permission", permissions)]}
       onConfirm={save}
     >
       {!binding && (
@@ -158,12 +158,16 @@ export function RevokeBindingDialog({ binding, onClose }: { binding: Binding; on
       title={t("bindings.revoke", { name: subject, project: project ?? t("allProjects") })}
       description={t("bindings.revokeEffect")}
       confirmLabel={t("bindings.revokeLabel")}
-      cli={["roles", "revoke", ...buildOptions(binding)]}
+      cli={["admin", "roles", "revoke", ...buildOptions(binding)]}
       onConfirm={revoke}
     />
   );
 }
 
 function buildOptions({ subject_kind, subject, project }: Binding): string[] {
-  return [`--${subject_kind}`, subject, ...(project ? ["--project", project] : ["--all-projects"])];
+  return [
+    subject_kind === "user" ? "--user" : "--team",
+    subject,
+    ...(project ? ["--project", project] : ["--all-projects"]),
+  ];
 }

@@ -43,7 +43,7 @@ export function CreateTokenDialog({ onCreated, onClose }: { onCreated: (value: s
       confirmLabel={t("tokens.createLabel")}
       disabled={!user}
       cli={[
-        ...["tokens", "create", description, "--expires-in", `${days}d`],
+        ...["admin", "tokens", "create", description, "--ttl", `${days}d`],
         ...(project ? ["--project", project] : ["--all-projects"]),
         ...option("--role", role || undefined),
         ...option("--user", user === who?.name ? undefined : user),
@@ -127,7 +127,7 @@ export function RevokeTokenDialog({ token, onClose }: { token: Schemas["Credenti
       title={t("tokens.revoke", { name: token.description })}
       description={t("tokens.revokeEffect")}
       confirmLabel={t("tokens.revokeLabel")}
-      cli={["tokens", "revoke", token.id]}
+      cli={["admin", "tokens", "rm", token.id]}
       onConfirm={revoke}
     />
   );

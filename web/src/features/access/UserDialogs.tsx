@@ -31,7 +31,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       title={t("users.add")}
       description={t("users.addEffect")}
       confirmLabel={t("users.addLabel")}
-      cli={["users", "add", name, ...repeat("--group", groups), isService && "--no-password"]}
+      cli={["admin", "users", "create", name, ...repeat("--team", groups), isService && "--no-password"]}
       onConfirm={add}
     >
       <Field label={t("users.name")} hint={t("users.nameHint")}>
@@ -77,8 +77,8 @@ export function UserActionDialog({ action, user, onClose }: PendingAction & { on
       confirmLabel={t(action === "groups" ? "save" : `users.labels.${action}`)}
       cli={
         action === "groups"
-          ? ["users", "set-groups", name, ...(groups.length ? groups : ["--none"])]
-          : ["users", action, name]
+          ? ["admin", "users", "set", name, ...(groups.length ? repeat("--team", groups) : ["--no-teams"])]
+          : ["admin", "users", action, name]
       }
       onConfirm={async () => {
         await requests[action]();

@@ -30,7 +30,7 @@ export function SilenceDialog({ alert, onClose }: { alert?: Alert; onClose: () =
       title={t("silences.add")}
       description={t("silences.description")}
       confirmLabel={t("save")}
-      cli={command("silences", "add", `${form.hours}h`, ...options)}
+      cli={command("silences", "create", "--ttl", `${form.hours}h`, ...options)}
       onConfirm={() => api.POST("/api/v1/alert-silences", { ...selectScope(scope, undefined), body })}
     >
       {!alert && <ScopeField action="alert.silence" value={scope} onChange={setScope} />}

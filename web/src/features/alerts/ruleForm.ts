@@ -99,7 +99,7 @@ export function formatOptions(form: ConditionForm): CliArgument[] {
     return [
       ...splitWords(form.events).flatMap((kind) => ["--event", kind]),
       ...splitWords(form.resolvedBy).flatMap((kind) => ["--resolved-by", kind]),
-      ...option("--expires-after", form.expires || null),
+      ...option("--ttl", form.expires || null),
     ];
   }
   const test =

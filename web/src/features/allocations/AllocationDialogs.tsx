@@ -36,10 +36,10 @@ export function RequestDialog({ onRequested, onClose }: { onRequested: (id: stri
     timeout_secs: toSeconds(form.wait),
   };
   const cli = [
-    ...["allocations", "create", ...buildDemandOptions(spec)],
+    ...["providers", "allocations", "create", ...buildDemandOptions(spec)],
     ...repeat("--prefer-model", spec.placement?.data),
     ...option("--task-type", terms.task_type),
-    ...option("--duration", formatSeconds(terms.duration_secs)),
+    ...option("--ttl", formatSeconds(terms.duration_secs)),
     ...option("--timeout", formatSeconds(terms.timeout_secs)),
   ];
   async function request() {
@@ -119,7 +119,7 @@ export function RenewDialog({ allocation, onClose }: ActionDialogProps) {
       description={t("renew.effect")}
       confirmLabel={t("renew.label")}
       disabled={!isInRange(minutes, MINUTES)}
-      cli={["allocations", "renew", id, ...option("--duration", formatSeconds(body.duration_secs))]}
+      cli={["providers", "allocations", "renew", id, ...option("--ttl", formatSeconds(body.duration_secs))]}
       onConfirm={renew}
     >
       <NumberField
@@ -149,7 +149,7 @@ export function ReleaseDialog({ allocation, onClose }: ActionDialogProps) {
       title={t("release.title", { name })}
       description={t("release.effect")}
       confirmLabel={t("release.label")}
-      cli={["allocations", "release", id]}
+      cli={["providers", "allocations", "release", id]}
       onConfirm={release}
     />
   );

@@ -51,7 +51,7 @@ export default function AllocationsPage() {
   const actions = (
     <>
       <Checkbox label={t("showEnded")} checked={includesEnded} onCheckedChange={(on) => setEnded(String(on))} />
-      <CopyCliCommand compact args={["allocations", "ls", includesEnded && "--all"]} />
+      <CopyCliCommand compact args={["providers", "allocations", "ls", includesEnded && "--all"]} />
     </>
   );
   const ActionDialog = pending?.action === "renew" ? RenewDialog : ReleaseDialog;

@@ -55,7 +55,7 @@ export function AutoscalerDialog({ app, components, edited, onClose }: Autoscale
       description={t("autoscaling.effect")}
       confirmLabel={t("save")}
       disabled={FIELDS.some((field) => Number.isNaN(getNumber(field)))}
-      cli={["autoscale", "set", app, component, ...options, prediction]}
+      cli={["apps", "autoscale", "set", "-a", app, component, ...options, prediction]}
       onConfirm={save}
     >
       {!edited && (

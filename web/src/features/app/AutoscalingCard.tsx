@@ -101,7 +101,7 @@ export function AutoscalingCard({ app }: { app: App }) {
           title={t("autoscaling.removeOf", { name: removed })}
           description={t("autoscaling.removeEffect")}
           confirmLabel={t("autoscaling.remove")}
-          cli={["autoscale", "rm", app.name, removed]}
+          cli={["apps", "autoscale", "rm", "-a", app.name, removed]}
           onConfirm={() => remove(removed)}
         />
       )}

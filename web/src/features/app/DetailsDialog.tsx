@@ -19,7 +19,7 @@ export function DetailsDialog({ app, onClose }: { app: App; onClose: () => void 
       onOpenChange={onClose}
       title={t("edit.label")}
       confirmLabel={t("save")}
-      cli={["apps", "edit", app.name, `--title=${title}`, `--description=${description}`]}
+      cli={["apps", "set", app.name, `--title=${title}`, `--description=${description}`]}
       onConfirm={save}
     >
       <Field label={t("edit.title")}>

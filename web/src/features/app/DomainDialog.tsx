@@ -40,9 +40,10 @@ export function DomainDialog({ app, onClose }: { app: App; onClose: () => void }
       disabled={!host || (uploaded && !(chain && key))}
       cli={[
         "domains",
-        "add",
-        host,
+        "create",
+        "-a",
         app.name,
+        host,
         component,
         ...CERTIFICATE_OPTIONS[certificate],
         allowHttp && "--allow-http",

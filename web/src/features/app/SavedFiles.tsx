@@ -122,7 +122,7 @@ function SavedFilesRow({ saved }: { saved: SavedFiles }) {
             title={t("savedFiles.create")}
             description={t("savedFiles.createEffect", { component, directories: directories.join(", ") })}
             confirmLabel={t("savedFiles.create")}
-            cli={["volumes", "create", app, component, ...directories]}
+            cli={["volumes", "create", "-a", app, component, ...directories]}
             onConfirm={create}
           />
         )}
@@ -134,7 +134,7 @@ function SavedFilesRow({ saved }: { saved: SavedFiles }) {
             title={t("savedFiles.delete")}
             description={t("dataLost")}
             confirmLabel={t("action.delete.label")}
-            cli={["volumes", "files", "rm", app, id]}
+            cli={["volumes", "files", "rm", "-a", app, id]}
             onConfirm={remove}
           />
         )}

@@ -33,7 +33,7 @@ export function ScaleDialog({ app, components, onClose }: ScaleDialogProps) {
       description={t("scale.effect")}
       confirmLabel={t("scale.label")}
       disabled={changes.length === 0 || !rows.every(({ text }) => isReplicaCount(text))}
-      cli={["scale", app, ...(changes.length ? changes : rows).map(({ name, text }) => `${name}=${text}`)]}
+      cli={["scale", "-a", app, ...(changes.length ? changes : rows).map(({ name, text }) => `${name}=${text}`)]}
       onConfirm={scale}
     >
       <ul className="divide-y rounded-lg border">

@@ -28,7 +28,7 @@ export function VariableDialog({ app, existing, variable, onClose }: VariableDia
   const validName = NAME_PATTERN.test(name);
   const replaces = !variable && existing.some((each) => each.name === name && (each.component ?? "") === component);
   const scopes = new Set([...app.components.map((each) => each.name), ...(component ? [component] : [])]);
-  const assignment = secret ? [name, "--secret"] : [`${name}=${value}`];
+  const assignment = secret ? [name, "--sensitive"] : [`${name}=${value}`];
   return (
     <ConfirmDialog
       open
@@ -38,7 +38,7 @@ export function VariableDialog({ app, existing, variable, onClose }: VariableDia
       description={t("variables.effect")}
       confirmLabel={t("save")}
       disabled={!validName || (secret && !value)}
-      cli={["env", "set", app.name, ...assignment, ...(component ? ["--component", component] : [])]}
+      cli={["env", "set", "-a", app.name, ...assignment, ...(component ? ["--component", component] : [])]}
       onConfirm={() => patch({ component: component || null, [secret ? "secret_env" : "env"]: { [name]: value } })}
     >
       <Field
@@ -97,7 +97,7 @@ export function RemoveVariableDialog({
       title={t("variables.removeOf", { name })}
       description={t("variables.effect")}
       confirmLabel={t("remove")}
-      cli={["env", "unset", app, name, ...(component ? ["--component", component] : [])]}
+      cli={["env", "rm", "-a", app, name, ...(component ? ["--component", component] : [])]}
       onConfirm={() => patch({ component, unset: [name] })}
     />
   );

@@ -8,12 +8,12 @@ test("a command has only the options of its action", () => {
   const actions = ["deploy", "start", "stop", "restart", "delete"] as const;
   expect(actions.map((action) => formatCliCommand(getCliArguments(action, "shop", options)))).toEqual([
     "iarnet deploy shop --no-fetch",
-    "iarnet start shop",
-    "iarnet stop shop",
-    "iarnet restart shop web",
-    "iarnet delete shop --delete-data",
+    "iarnet apps start shop",
+    "iarnet apps stop shop",
+    "iarnet apps restart shop -c web",
+    "iarnet apps rm shop --delete-data",
   ]);
-  expect(formatCliCommand(getCliArguments("delete", "shop"))).toBe("iarnet delete shop");
+  expect(formatCliCommand(getCliArguments("delete", "shop"))).toBe("iarnet apps rm shop");
 });
 
 test("a failed application can be stopped only if instances are left", () => {

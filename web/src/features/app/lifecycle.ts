@@ -39,8 +39,8 @@ export function getRunAction(app: AppState): "start" | "deploy" {
 /** Return the arguments of the `iarnet` command that performs an action. */
 export function getCliArguments(action: Action, app: string, options: ActionOptions = {}): CliArgument[] {
   if (action === "deploy") return [action, app, options.fetch === false && "--no-fetch"];
-  if (action === "delete") return [action, app, !!options.deleteData && "--delete-data"];
-  return [action, app, action === "restart" && options.component];
+  if (action === "delete") return ["apps", "rm", app, !!options.deleteData && "--delete-data"];
+  return ["apps", action, app, ...(action === "restart" && options.component ? ["-c", options.component] : [])];
 }
 
 /** Return the latest deployment if it failed, whether or not it was rolled back. */

@@ -22,7 +22,7 @@ export function QuickImportDialog({ onClose }: { onClose: () => void }) {
       description={t("quick.effect")}
       confirmLabel={t("quick.submit")}
       disabled={!url}
-      cli={["import", url]}
+      cli={["apps", "import", url]}
       onConfirm={start}
     >
       <Field label={t("quick.url")} hint={t("quick.hint")}>

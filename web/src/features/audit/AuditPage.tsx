@@ -68,6 +68,7 @@ export default function AuditPage() {
       <CopyCliCommand
         compact
         args={[
+          "admin",
           "audit",
           "ls",
           ...Object.entries(filter).flatMap(([name, value]) => (value ? [`--${name}`, value] : [])),

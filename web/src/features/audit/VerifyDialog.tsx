@@ -17,7 +17,7 @@ export function VerifyDialog({ onClose }: { onClose: () => void }) {
   const footer = (
     <>
       <CopyCliCommand
-        args={["audit", "verify", ...(checkpoint ? ["--checkpoint", "checkpoint.json"] : [])]}
+        args={["admin", "audit", "verify", ...(checkpoint ? ["--checkpoint", "checkpoint.json"] : [])]}
         className="mr-auto -ml-2"
       />
       <Button onClick={onClose}>{t("verify.close")}</Button>

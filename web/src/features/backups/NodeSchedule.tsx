@@ -5,7 +5,7 @@ import { api } from "@/api/client";
 import { ConfirmDialog, IconButton, RelativeTime } from "@/components";
 import { useT } from "./locales";
 import { selectTarget, type Target } from "./queries";
-import { buildRecurrenceForm, formatRecurrence, RecurrenceFields, toRecurrence } from "./RecurrenceFields";
+import { buildRecurrenceForm, buildScheduleCommand, RecurrenceFields, toRecurrence } from "./RecurrenceFields";
 import { KeyDialog } from "./TargetDialogs";
 
 /** Show when the node itself is backed up to a target, with the actions that change that and reveal the key. */
@@ -69,7 +69,7 @@ function NodeScheduleDialog(props: { target: Target; onFirstBackup: () => void; 
       title={t("node.edit", { name: target.name })}
       description={t("node.effect")}
       confirmLabel={t("save")}
-      cli={[...project, "backups", "schedule", "--node", "--target", target.name, ...formatRecurrence(form)]}
+      cli={[...project, ...buildScheduleCommand(form, ["--node", "--target", target.name])]}
       onConfirm={save}
     >
       <RecurrenceFields form={form} change={(changes) => setForm({ ...form, ...changes })} />

@@ -73,8 +73,9 @@ export function toRecurrence(form: Form) {
   return { enabled: form.enabled, every_hours: Number(form.hours), at: form.at, retention };
 }
 
-/** Return the values of the fields as command-line options. */
-export function formatRecurrence(form: Form) {
+/** Return the command that saves the fields for `subject`, which is a name or options. */
+export function buildScheduleCommand(form: Form, subject: string[]) {
+  if (!form.enabled) return ["backups", "schedules", "rm", ...subject];
   const kept = RETENTION_RULES.flatMap((rule) => [`--keep-${rule}`, form[rule]]);
-  return ["--every", form.hours, "--at", form.at, ...kept, !form.enabled && "--off"];
+  return ["backups", "schedules", "set", ...subject, "--every", form.hours, "--at", form.at, ...kept];
 }

@@ -5,7 +5,7 @@ import { DataOwnerField } from "@/features/resources/ResourceFields";
 import { TargetField } from "./BackupFields";
 import { useT } from "./locales";
 import type { Schedule } from "./queries";
-import { buildRecurrenceForm, formatRecurrence, RecurrenceFields, toRecurrence } from "./RecurrenceFields";
+import { buildRecurrenceForm, buildScheduleCommand, RecurrenceFields, toRecurrence } from "./RecurrenceFields";
 
 interface ScheduleDialogProps {
   /** The schedule to edit. Without it, the dialog asks for an application or a resource. */
@@ -35,8 +35,8 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
       confirmLabel={t("save")}
       disabled={!app}
       cli={[
-        ...["backups", "schedule", app || "NAME", "--target", target, ...formatRecurrence(form)],
-        ...(Number(verifyDays) || all.some((each) => each.app === app && each.verify_every_days)
+        ...buildScheduleCommand(form, [app || "NAME", "--target", target]),
+        ...(form.enabled && (Number(verifyDays) || all.some((each) => each.app === app && each.verify_every_days))
           ? ["--verify-every", verifyDays]
           : []),
       ]}

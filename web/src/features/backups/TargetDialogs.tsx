@@ -66,7 +66,7 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
       confirmLabel={t("targets.add")}
       disabled={!isValidName(name)}
       cli={[
-        ...["backups", "targets", "add", name || "NAME", body.location || "LOCATION"],
+        ...["backups", "targets", "create", name || "NAME", body.location || "LOCATION"],
         ...option("--access-key", body.access_key_secret),
         ...option("--secret-key", body.secret_key_secret),
         ...option("--region", body.region),

@@ -45,7 +45,7 @@ export function DiffView({ app, branch }: { app: string; branch: EditBranch }) {
           </IconButton>
           <VersionSelect {...shared} label={t("to")} value={to} onChange={(next) => compare(from, next)} />
         </div>
-        <CopyCliCommand args={["code", "diff", app, from, to]} className="ml-auto" />
+        <CopyCliCommand args={["apps", "code", "diff", "-a", app, from, to]} className="ml-auto" />
         <Button asChild>
           <Link to=".">
             <ArrowLeft />

@@ -70,7 +70,7 @@ export function EditActions({ app, branch, hasDrafts, onDiscarded }: EditActions
         description={t("deployHint")}
         confirmLabel={t("deploy")}
         onConfirm={deploy}
-        cli={["code", "deploy", app]}
+        cli={["apps", "code", "deploy", app]}
       >
         <CommitList branch={shown} />
         {isOutdated(shown) && <Alert tone="warning">{describeOutdated(t, shown)}</Alert>}
@@ -84,7 +84,7 @@ export function EditActions({ app, branch, hasDrafts, onDiscarded }: EditActions
         confirmLabel={t("discard")}
         destructive
         onConfirm={discard}
-        cli={["code", "discard", app]}
+        cli={["apps", "code", "reset", app]}
       >
         <CommitList branch={shown} />
       </ConfirmDialog>

@@ -38,7 +38,7 @@ export function SaveDialog({ app, drafts, onClose }: { app: string; drafts: Draf
     toast.success(t("saved", { commit: formatCommit(commit) }), t("savedHint"));
   }
 
-  const options = files.flatMap(({ path, text }) => (text === null ? [`--delete=${path}`] : []));
+  const options = files.flatMap(({ path, text }) => (text === null ? [`--remove-file=${path}`] : []));
   const paths = files.flatMap(({ path, text }) => (text === null ? [] : [path]));
   const separator = paths.some((path) => path.startsWith("-")) && "--";
   return (
@@ -50,7 +50,20 @@ export function SaveDialog({ app, drafts, onClose }: { app: string; drafts: Draf
       description={t("saveHint")}
       confirmLabel={t("save")}
       onConfirm={save}
-      cli={["code", "save", app, "--message", message, "--parent", parent, ...options, separator, ...paths]}
+      cli={[
+        "apps",
+        "code",
+        "save",
+        "-a",
+        app,
+        "--message",
+        message,
+        "--parent",
+        parent,
+        ...options,
+        separator,
+        ...paths,
+      ]}
     >
       <Field label={t("message")}>
         <Input

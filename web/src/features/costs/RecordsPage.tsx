@@ -24,7 +24,7 @@ export default function RecordsPage() {
   const command = (
     <CopyCliCommand
       compact
-      args={["costs", "records", ...option("--since", period.start), ...option("--until", period.end)]}
+      args={["admin", "costs", "records", ...option("--since", period.start), ...option("--until", period.end)]}
     />
   );
   return (

@@ -82,6 +82,7 @@ export default function ReportPage() {
           <CopyCliCommand
             compact
             args={[
+              "admin",
               "costs",
               "ls",
               "--by",

@@ -45,7 +45,7 @@ export function DeploymentActions({ deployment, progress, retryable: isRetryable
   const running = progress.status === "running";
   const retryable = isRetryable && can("app.deploy");
   const cancellable = can("app.operate") && running && progress.step !== "rolling back";
-  const replayCommand = ["replay", app, "--run-id", deployment.run_id];
+  const replayCommand = ["deployments", "replay", app, "--run-id", deployment.run_id];
   return (
     <div className="flex flex-wrap items-center gap-2">
       {retryable && (
@@ -82,7 +82,7 @@ export function DeploymentActions({ deployment, progress, retryable: isRetryable
           }
         >
           {retryable && <CopyCliMenuItem label={t("actions.copyRetry")} args={["retry", app]} />}
-          {cancellable && <CopyCliMenuItem label={t("actions.copyCancel")} args={["cancel", app]} />}
+          {cancellable && <CopyCliMenuItem label={t("actions.copyCancel")} args={["deployments", "cancel", app]} />}
           <Can action="run.replay">
             <CopyCliMenuItem label={t("actions.copyReplay")} args={replayCommand} />
           </Can>
@@ -98,7 +98,7 @@ export function DeploymentActions({ deployment, progress, retryable: isRetryable
         description={t("cancel.description")}
         confirmLabel={t("cancel.confirm")}
         onConfirm={() => cancel.mutateAsync()}
-        cli={["cancel", app]}
+        cli={["deployments", "cancel", app]}
       />
       <Dialog
         open={dialog === "replay"}

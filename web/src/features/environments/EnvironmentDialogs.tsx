@@ -45,7 +45,7 @@ export function CreateEnvironmentDialog({ base, onClose }: BaseDialogProps) {
       title={t("create.title")}
       confirmLabel={t("create.label")}
       cli={[
-        ...["environments", "create", base, name],
+        ...["environments", "create", "-a", base, name],
         ...option("--ref", body.ref),
         ...repeat("--inherit-variable", body.inherit_variables),
         ...repeat("--inherit-secret", body.inherit_secrets),
@@ -92,7 +92,7 @@ export function PromoteDialog({ source: { app, revision }, targets, onClose }: P
       title={t("promote.title", { app })}
       description={t("promote.effect", { revision })}
       confirmLabel={t("promote.label")}
-      cli={["promote", app, "--to", target, "--revision", `r${revision}`]}
+      cli={["environments", "promote", app, "--to", target, "--revision", `r${revision}`]}
       onConfirm={promote}
     >
       <Field label={t("promote.target")}>

@@ -28,7 +28,7 @@ export function CreatePreviewDialog({ base, onClose }: BaseDialogProps) {
       onOpenChange={onClose}
       title={t("previews.create")}
       confirmLabel={t("previews.deploy")}
-      cli={["previews", "create", base, branch]}
+      cli={["environments", "previews", "create", "-a", base, branch]}
       onConfirm={create}
     >
       <Field label={t("previews.branch")}>
@@ -53,7 +53,7 @@ export function ExtendPreviewDialog({ base, preview, onClose }: PreviewDialogPro
       onOpenChange={onClose}
       title={t("previews.extend", { app: preview })}
       confirmLabel={t("save")}
-      cli={["previews", "extend", preview, `${hours}h`]}
+      cli={["environments", "previews", "renew", preview, "--ttl", `${hours}h`]}
       onConfirm={save}
     >
       <TtlField value={hours} onChange={setHours} />
@@ -76,7 +76,7 @@ export function RemovePreviewDialog({ base, preview, onClose }: PreviewDialogPro
       title={t("previews.remove", { app: preview })}
       description={t("previews.removeEffect")}
       confirmLabel={t("previews.removeLabel")}
-      cli={["previews", "rm", preview]}
+      cli={["environments", "previews", "rm", preview]}
       onConfirm={remove}
     />
   );

@@ -149,7 +149,7 @@ function RemoveDialog({ rule, onClose }: { rule: Rule; onClose: () => void }) {
       title={t("remove", { id })}
       description={<Effect rule={rule} />}
       confirmLabel={t("removeLabel")}
-      cli={["firewall", "rm", app, id]}
+      cli={["services", "firewall", "rm", "-a", app, id]}
       onConfirm={remove}
     />
   );

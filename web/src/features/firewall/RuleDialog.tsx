@@ -44,7 +44,8 @@ export function RuleDialog({ app, rule, onClose }: { app: App; rule?: Rule; onCl
       title={rule ? t("edit", { id: rule.id }) : t("add")}
       confirmLabel={t(rule ? "save" : "addLabel")}
       cli={[
-        ...["firewall", COMMANDS[kind], app.name, body.component],
+        ...["services", "firewall", COMMANDS[kind], "-a", app.name],
+        ...(kind === "allow-app" ? [body.component] : option("-c", body.component)),
         ...option("--port", body.port),
         ...option("--from", body.source_app),
         ...repeat("--source", body.sources),

@@ -41,7 +41,7 @@ export default function DevicesPage() {
           devices.length || counted.length ? (
             <>
               <DeviceTiles devices={devices} counted={counted} />
-              <Alert title={t("devices.notEnforced")} action={<CopyCliCommand compact args={["gpus"]} />}>
+              <Alert title={t("devices.notEnforced")} action={<CopyCliCommand compact args={["providers", "gpus"]} />}>
                 {t("devices.notEnforcedHint")}
               </Alert>
               {[...new Set(devices.map(({ provider_id }) => provider_id))].map((id) => (

@@ -46,7 +46,7 @@ export function CreateGroupDialog({ onClose }: { onClose: () => void }) {
       description={t("create.effect")}
       confirmLabel={t("create.label")}
       disabled={!isValidName(name) || !isInRange(limit, MEMBER_LIMITS)}
-      cli={["groups", "create", name || "NAME", ...option("--max-members", max_members)]}
+      cli={["network", "groups", "create", name || "NAME", ...option("--max-members", max_members)]}
       onConfirm={create}
     >
       <Field label={t("create.name")} error={name && !isValidName(name) && taskT("errors.name")}>
@@ -83,7 +83,7 @@ export function InviteDialog({ group, onClose }: GroupDialogProps) {
       description={t("invite.effect")}
       confirmLabel={t("invite.label")}
       disabled={!chosen}
-      cli={["groups", "invite", group.name, ...toOperand(id || "NODE")]}
+      cli={["network", "groups", "invite", group.name, ...toOperand(id || "NODE")]}
       onConfirm={invite}
     >
       <QueryState query={query}>
@@ -125,7 +125,7 @@ export function MembershipDialog({ action, group, onClose }: GroupDialogProps & 
       title={t(`${action}.title`, { name })}
       description={t(`${action}.effect`)}
       confirmLabel={t(`${action}.label`)}
-      cli={["groups", action === "join" ? "join" : "leave", id]}
+      cli={["network", "groups", action === "join" ? "join" : "leave", id]}
       onConfirm={perform}
     />
   );

@@ -33,7 +33,11 @@ export default function HostPage() {
   const hardware = useQuery(hostQuery);
   return (
     <Page>
-      <PageHeader title={t("title")} description={t("description")} actions={<CopyCliCommand args={["top"]} />} />
+      <PageHeader
+        title={t("title")}
+        description={t("description")}
+        actions={<CopyCliCommand args={["node", "top"]} />}
+      />
       <QueryState query={usage} loading={<Skeleton className="h-32" />}>
         {(current) => <UsageTiles usage={current} />}
       </QueryState>

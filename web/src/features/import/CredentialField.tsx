@@ -96,7 +96,7 @@ function CredentialDialog({ url, taken, onStored, onClose }: CredentialDialogPro
     <>
       <CopyCliCommand
         compact
-        args={["secrets", "set", label ? name : `${PREFIX}NAME`, ...repeat("--url", urls)]}
+        args={["env", "secrets", "set", label ? name : `${PREFIX}NAME`, ...repeat("--url", urls)]}
         className="mr-auto -ml-2"
       />
       <Button onClick={onClose}>{t("cancel")}</Button>

@@ -32,7 +32,7 @@ export function DiscardDialog({ app, onClose, onStarted }: DiscardDialogProps) {
       title={t("discardTitle", { name: app })}
       description={t("discardDescription")}
       confirmLabel={t("discard")}
-      cli={["delete", app]}
+      cli={["apps", "rm", app]}
       onConfirm={discard}
     />
   );

@@ -121,7 +121,7 @@ export function SourceStep() {
             </p>
             {url && !run && (
               <CopyCliCommand
-                args={["import", url, ...options.filter(([, value]) => value).flat()]}
+                args={["apps", "import", url, ...options.filter(([, value]) => value).flat()]}
                 className="mr-auto -ml-2"
               />
             )}

@@ -97,7 +97,7 @@ function VariableForm({ app, missing, onSave, onClose }: VariableFormProps) {
   const secret = chosen ?? /SECRET|PASS|TOKEN|KEY|CREDENTIAL|PRIVATE|DSN/i.test(name);
   const component = missing?.component ?? null;
   const save = useMutation({ mutationFn: () => onSave({ name, component, value, secret }), onSuccess: onClose });
-  const assignment = secret ? [name, "--secret"] : [`${name}=${value}`];
+  const assignment = secret ? [name, "--sensitive"] : [`${name}=${value}`];
   return (
     <form
       aria-label={missing?.name ?? t("addVariable")}
@@ -144,7 +144,7 @@ function VariableForm({ app, missing, onSave, onClose }: VariableFormProps) {
       <Button type="submit" loading={save.isPending}>
         {t("save")}
       </Button>
-      <CopyCliCommand compact args={["env", "set", app, ...assignment, component && "--component", component]} />
+      <CopyCliCommand compact args={["env", "set", "-a", app, ...assignment, component && "--component", component]} />
       {onClose && (
         <IconButton size="sm" label={t("cancel")} onClick={onClose}>
           <X />

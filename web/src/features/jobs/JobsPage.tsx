@@ -40,7 +40,11 @@ export default function JobsPage() {
     <Page>
       <TasksHeader />
       <Card>
-        <CardHeader title={t("title")} description={t("description")} actions={<CopyCliCommand args={["jobs"]} />} />
+        <CardHeader
+          title={t("title")}
+          description={t("description")}
+          actions={<CopyCliCommand args={["tasks", "jobs"]} />}
+        />
         <QueryState query={query}>
           {(jobs) =>
             jobs.length ? (
@@ -165,7 +169,10 @@ function RunsCard({ job }: { job: Job }) {
   const title = t("history", { name: formatJobName(job) });
   return (
     <Card>
-      <CardHeader title={title} actions={<CopyCliCommand args={["jobs", "history", job.app, job.name]} />} />
+      <CardHeader
+        title={title}
+        actions={<CopyCliCommand args={["tasks", "jobs", "history", "-a", job.app, job.name]} />}
+      />
       <QueryState query={query}>
         {(runs) =>
           runs.length ? <TaskTable label={title} tasks={runs} /> : <EmptyState icon={History} title={t("noRuns")} />

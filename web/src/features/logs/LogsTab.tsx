@@ -127,7 +127,14 @@ export default function LogsTab() {
             <CopyCliCommand
               className="max-sm:hidden"
               args={[
-                ...["logs", app, component || null, "--follow", "--tail", Math.min(tail, MAX_CLI_TAIL)],
+                ...[
+                  "logs",
+                  app,
+                  ...(component ? ["-c", component] : []),
+                  "--follow",
+                  "--tail",
+                  Math.min(tail, MAX_CLI_TAIL),
+                ],
                 ...(period === "all" ? [] : ["--since", period]),
               ]}
             />

@@ -33,7 +33,7 @@ export function AvailabilityCard({ app }: { app: string }) {
         title={t("availability.title")}
         actions={
           <>
-            <CopyCliCommand args={["availability", app, "--window", window]} />
+            <CopyCliCommand args={["apps", "availability", app, "--since", window]} />
             <Select
               aria-label={t("availability.window")}
               className="w-40"

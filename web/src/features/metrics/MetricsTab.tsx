@@ -47,7 +47,7 @@ export default function MetricsTab() {
             <option key={name}>{name}</option>
           ))}
         </Select>
-        <CopyCliCommand args={["usage", app.name, "--range", range]} className="mr-auto" />
+        <CopyCliCommand args={["apps", "metrics", app.name, "--since", range]} className="mr-auto" />
         <RangeControl value={range} onValueChange={setRange} />
       </div>
       <QueryState query={current} loading={<Skeleton className="h-28" />}>

@@ -45,7 +45,9 @@ export function StartMoveDialog(props: StartMoveDialogProps) {
       confirmLabel={t("start.submit")}
       disabled={!plan.isSuccess}
       cli={[
+        "apps",
         "move",
+        "-a",
         app || "APP",
         ...(body.components.length ? body.components : ["COMPONENT"]),
         "--to",
@@ -98,7 +100,7 @@ export function CancelMoveDialog({ move, onClose }: { move: Move; onClose: () =>
       title={t("cancel.title", { name: move.app })}
       description={t("cancel.effect", { source: move.plan.source })}
       confirmLabel={t("cancel.label")}
-      cli={["moves", "cancel", move.app]}
+      cli={["volumes", "moves", "cancel", move.app]}
       onConfirm={() => api.POST("/api/v1/moves/{app}/{move_id}/cancel", selectMove(move))}
     />
   );
@@ -126,7 +128,7 @@ export function ConfirmMoveDialog({ move, onClose }: { move: Move; onClose: () =
       description={t("confirm.effect", { names: formatVolumes(move.plan), name: move.app, provider })}
       confirmLabel={t("confirm.submit")}
       confirmText={move.app}
-      cli={["moves", "confirm", move.app, move.id, force && "--force"]}
+      cli={["volumes", "moves", "confirm", "-a", move.app, move.id, force && "--force"]}
       onConfirm={confirm}
     >
       {(isUnavailable || force) && (

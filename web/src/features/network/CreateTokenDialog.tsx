@@ -55,7 +55,7 @@ export function CreateTokenDialog({ onClose }: { onClose: () => void }) {
   const footer = (
     <>
       <CopyCliCommand
-        args={["network", "token", "--ttl", ttl, "--uses", uses, admin && "--admin"]}
+        args={["network", "tokens", "create", "--ttl", ttl, "--uses", uses, admin && "--admin"]}
         className="mr-auto -ml-2"
       />
       <Button onClick={onClose}>{t("cancel")}</Button>

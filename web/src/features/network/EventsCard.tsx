@@ -38,7 +38,10 @@ export function EventsCard() {
   const events = query.data?.pages.flatMap((page) => page.events);
   return (
     <Card>
-      <CardHeader title={t("events.title")} actions={<CopyCliCommand compact args={["events", "--follow"]} />} />
+      <CardHeader
+        title={t("events.title")}
+        actions={<CopyCliCommand compact args={["network", "events", "--follow"]} />}
+      />
       {query.isPending && <LoadingState />}
       {query.error && !events && <ErrorState error={query.error} onRetry={query.refetch} className="m-4" />}
       {events?.length === 0 && (

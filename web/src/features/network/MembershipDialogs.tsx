@@ -26,7 +26,7 @@ export function CreateNetworkDialog({
       title={t("create.action")}
       description={t("create.description")}
       confirmLabel={t("create.action")}
-      cli={["network", "init"]}
+      cli={["network", "create"]}
       onConfirm={create}
     />
   );

@@ -22,7 +22,7 @@ export function AddPeerDialog({ onClose }: { onClose: () => void }) {
       description={t("add.description")}
       confirmLabel={t("add.action")}
       disabled={!address}
-      cli={["peers", "add", ...toOperand(address || "HOST:PORT")]}
+      cli={["network", "peers", "add", ...toOperand(address || "HOST:PORT")]}
       onConfirm={add}
     >
       <Field label={t("add.address")} hint={t("add.hint")}>
@@ -47,7 +47,7 @@ export function RemovePeerDialog({ node: { id, name }, onClose }: { node: Networ
       title={t("peer.removeTitle", { name })}
       description={t("peer.removeDescription")}
       confirmLabel={t("peer.remove")}
-      cli={["peers", "rm", ...toOperand(id)]}
+      cli={["network", "peers", "rm", ...toOperand(id)]}
       onConfirm={remove}
     />
   );

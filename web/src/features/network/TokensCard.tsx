@@ -62,7 +62,7 @@ export function TokensCard() {
         title={t("tokens.revokeLabel", { id: revokedId })}
         description={t("tokens.revokeDescription")}
         confirmLabel={t("tokens.revoke")}
-        cli={["network", "token", "--delete", revokedId]}
+        cli={["network", "tokens", "rm", revokedId]}
         onConfirm={() => changeNetwork(api.DELETE("/api/v1/network/tokens/{token_id}", request))}
       />
     </Card>

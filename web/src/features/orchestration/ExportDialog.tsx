@@ -21,7 +21,7 @@ export function ExportDialog({ app, settings, onClose }: { app: string; settings
   }
   const footer = (
     <>
-      <CopyCliCommand args={["export", app, ...toSetOptions(settings)]} className="mr-auto -ml-2" />
+      <CopyCliCommand args={["apps", "export", app, ...toSetOptions(settings)]} className="mr-auto -ml-2" />
       <Button variant="primary" disabled={!query.data} onClick={download}>
         <Download />
         {t("download")}

@@ -29,10 +29,13 @@ export function PoolDialog({ pool, ownId, onClose }: PoolDialogProps) {
   const [body, setBody] = useState({ ...before, description: pool?.description ?? "" });
   const listMissing = (from: readonly string[], other: readonly string[]) => from.filter((key) => !other.includes(key));
   const cli = [
-    ...["pools", pool ? "edit" : "create", name || "NAME"],
+    ...["providers", "pools", pool ? "set" : "create", name || "NAME"],
     ...repeat("--node", listMissing(body.nodes, before.nodes)),
     ...repeat("--provider", listMissing(body.providers, before.providers)),
-    ...repeat("--remove", [...listMissing(before.nodes, body.nodes), ...listMissing(before.providers, body.providers)]),
+    ...repeat("--remove-member", [
+      ...listMissing(before.nodes, body.nodes),
+      ...listMissing(before.providers, body.providers),
+    ]),
     ...option("--description", body.description === (pool?.description ?? "") ? undefined : body.description),
   ];
   async function save() {
@@ -97,7 +100,7 @@ export function DeletePoolDialog({ pool: { name }, onClose }: { pool: Pool; onCl
       title={t("deleteTitle", { name })}
       description={t("deleteEffect")}
       confirmLabel={t("delete")}
-      cli={["pools", "rm", name]}
+      cli={["providers", "pools", "rm", name]}
       onConfirm={remove}
     />
   );

@@ -124,7 +124,7 @@ function ProjectDialog({ project, onClose }: { project?: Project; onClose: () =>
       onOpenChange={onClose}
       title={project ? t("edit", { name }) : t("create.title")}
       confirmLabel={t(project ? "save" : "create.label")}
-      cli={["projects", project ? "edit" : "create", name, "--description", description]}
+      cli={["admin", "projects", project ? "set" : "create", name, "--description", description]}
       onConfirm={save}
     >
       {!project && (
@@ -162,7 +162,7 @@ function DeleteDialog({ name, onClose }: { name: string; onClose: () => void }) 
       description={t("delete.effect")}
       confirmLabel={t("delete.label")}
       confirmText={name}
-      cli={["projects", "rm", name]}
+      cli={["admin", "projects", "rm", name]}
       onConfirm={remove}
     />
   );

@@ -7,7 +7,7 @@ export type QuotaKind = Schemas["QuotaStatus"]["exceeded"][number];
 /** The text of the form's fields. An empty limit is no limit. */
 export type QuotaForm = Record<keyof Quota, string>;
 
-/** How many of the API's units make one unit of the form, and how `iarnet quotas set` takes the limit. */
+/** How many of the API's units make one unit of the form, and how `iarnet admin quotas set` takes the limit. */
 const UNITS: Record<QuotaKind, { scale: number; flag: string; suffix?: string }> = {
   cpu_millis: { scale: 1000, flag: "--cpu" },
   memory_bytes: { scale: 2 ** 30, flag: "--memory", suffix: "Gi" },
@@ -57,6 +57,7 @@ export function buildQuotaCommand(project: string, form: QuotaForm): string[] {
     return [flag, form[kind] === "" ? "none" : `${form[kind]}${suffix}`];
   });
   return [
+    "admin",
     "quotas",
     "set",
     project,

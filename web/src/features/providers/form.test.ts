@@ -46,10 +46,10 @@ test("labels need a key, once", () => {
 
 test("commands name files instead of credentials", () => {
   expect(formatCliCommand(buildAddCommand({ ...ENGINE, options: { ssh_key: "secret" } }))).toBe(
-    "iarnet providers add rack-2 ssh://me@rack-2.lan --type docker --title 'Rack 2' --config-value ssh_key=@id_ed25519",
+    "iarnet providers create rack-2 ssh://me@rack-2.lan --type docker --title 'Rack 2' --config-value ssh_key=@id_ed25519",
   );
   const provider = { id: "box", description: "", location: "", tags: ["a=1", "b=2"] };
   expect(formatCliCommand(buildEditCommand(provider, { ...ENGINE, labels: "b=2\nc=3" }, { token: "secret" }))).toBe(
-    "iarnet providers edit box --title 'Rack 2' --label c=3 --remove-label a --credential token=@token.txt",
+    "iarnet providers set box --title 'Rack 2' --label c=3 --remove-label a --credential token=@token.txt",
   );
 });

@@ -131,7 +131,7 @@ export function buildChanges(details: Details, options: Options) {
   return { ...normalizeDetails(details), credentials: pickOptions(options, Object.keys(options).filter(isOptionKey)) };
 }
 
-/** Return the arguments of `iarnet providers add`. Credentials appear as file names, never as values. */
+/** Return the arguments of `iarnet providers create`. Credentials appear as file names, never as values. */
 export function buildAddCommand(form: ProviderForm): CliArgument[] {
   const { id, url, name, type, description, location, labels, config } = buildRequest(form);
   const keys = new Set([...listOptions(form).required, ...Object.keys(config).filter(isOptionKey)]);
@@ -142,7 +142,7 @@ export function buildAddCommand(form: ProviderForm): CliArgument[] {
     return ["--config-value", `${key}=@${OPTION_FILES[key]}`];
   });
   return [
-    ...["providers", "add", id || "ID", needsUrl(form) && (url || "URL"), "--type", type],
+    ...["providers", "create", id || "ID", needsUrl(form) && (url || "URL"), "--type", type],
     ...(name ? ["--title", name] : []),
     ...(description ? ["--description", description] : []),
     ...(location ? ["--location", location] : []),
@@ -151,7 +151,7 @@ export function buildAddCommand(form: ProviderForm): CliArgument[] {
   ];
 }
 
-/** Return the arguments of `iarnet providers edit` that turn `provider` into the input. */
+/** Return the arguments of `iarnet providers set` that turn `provider` into the input. */
 export function buildEditCommand(
   provider: Pick<Schemas["ComputeResource"], "id" | "description" | "location" | "tags">,
   details: Details,
@@ -161,7 +161,7 @@ export function buildEditCommand(
   const tags = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
   const removed = provider.tags.map((tag) => tag.replace(/=.*/, "")).filter((key) => !Object.hasOwn(labels, key));
   return [
-    ...["providers", "edit", provider.id, "--title", name],
+    ...["providers", "set", provider.id, "--title", name],
     ...(description === provider.description ? [] : ["--description", description]),
     ...(location === provider.location ? [] : ["--location", location]),
     ...tags.filter((tag) => !provider.tags.includes(tag)).flatMap((tag) => ["--label", tag]),

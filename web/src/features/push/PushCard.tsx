@@ -159,7 +159,7 @@ function SettingsDialog({ settings, onSecret, onClose }: SettingsDialogProps) {
       onOpenChange={onClose}
       title={t("title")}
       confirmLabel={t("save")}
-      cli={isEnabled ? ["push", "enable", app, ...options] : ["push", "disable", app]}
+      cli={isEnabled ? ["deployments", "on-push", "set", app, ...options] : ["deployments", "on-push", "rm", app]}
       onConfirm={save}
     >
       <Checkbox label={t("webhook")} checked={webhook} onCheckedChange={setWebhook} />

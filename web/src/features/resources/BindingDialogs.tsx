@@ -64,7 +64,7 @@ export function BindDialog({ owner, onClose }: { owner: BindingOwner; onClose: (
       confirmText={body.copy_data ? names.resource : undefined}
       disabled={!other}
       cli={[
-        ...["resources", "bind", names.resource || "NAME", names.app || "APP"],
+        ...["resources", "bind", "-a", names.app || "APP", names.resource || "NAME"],
         ...repeat("--component", body.components),
         ...option("--prefix", body.prefix || undefined),
         ...option("--replace", body.replaces),
@@ -171,7 +171,7 @@ export function UnbindDialog({ binding, onClose }: { binding: Binding; onClose: 
       description={t("unbind.effect")}
       confirmLabel={t("unbind.label")}
       disabled={!!replaces && !restoresReplaced}
-      cli={["resources", "unbind", resource, app, restoresReplaced && "--restore-replaced"]}
+      cli={["resources", "unbind", "-a", app, resource, restoresReplaced && "--restore-replaced"]}
       onConfirm={unbind}
     >
       {replaces && (

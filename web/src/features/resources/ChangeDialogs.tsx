@@ -36,7 +36,7 @@ export function SettingsDialog({ resource, type, onClose }: ResourceDialogProps 
       title={t("update.title", { name })}
       description={t("update.effect")}
       confirmLabel={t(Object.keys(config).length ? "update.submit" : "update.redeploy")}
-      cli={["resources", "update", name, ...formatSetOptions(config)]}
+      cli={["resources", "set", name, ...formatSetOptions(config)]}
       onConfirm={update}
     >
       <SettingFields isCreated settings={type.settings} values={values} onChange={setValues} />

@@ -120,7 +120,7 @@ export function RegisterResourceDialog({ onClose }: { onClose: () => void }) {
       confirmLabel={t("register.submit")}
       disabled={!isValidName(id) || !url}
       // The command reads the URL from stdin, which keeps its password out of the clipboard and the shell's history.
-      cli={["resources", "register", id || "NAME", "-"]}
+      cli={["resources", "import", id || "NAME", "-"]}
       onConfirm={register}
     >
       <NameField hint={t("nameHint")} value={id} onChange={setId} />

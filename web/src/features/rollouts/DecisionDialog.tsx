@@ -33,7 +33,15 @@ export function DecisionDialog({ rollout, decision, onClose }: DecisionDialogPro
       description={t(`${decision}.effect`, { revision, stable })}
       confirmLabel={t(`${decision}.label`)}
       destructive={decision === "abort"}
-      cli={["rollout", decision === "abort" ? "abort" : "promote", app, id, ...(force ? ["--force"] : [])]}
+      cli={[
+        "deployments",
+        "rollouts",
+        decision === "abort" ? "abort" : "promote",
+        "-a",
+        app,
+        id,
+        ...(force ? ["--force"] : []),
+      ]}
       onConfirm={decide}
     >
       {force && <Alert tone="warning" title={t("promote.unproven")} />}

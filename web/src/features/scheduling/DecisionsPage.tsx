@@ -77,7 +77,7 @@ function Decision({ record }: { record: PlacementRecord }) {
   const t = useT();
   const { kind, id, name, attempt } = record;
   const isApp = kind === "application";
-  const cli = isApp ? ["why", id, name] : ["why", id, "--attempt", attempt];
+  const cli = isApp ? ["deployments", "why", id, "-c", name] : ["tasks", "why", id, "--attempt", attempt];
   return (
     <details data-decision={id} className="group">
       <summary className="flex min-h-11 list-none flex-wrap items-center gap-x-2 px-4 py-2 -outline-offset-2 hover:bg-subtle/50">

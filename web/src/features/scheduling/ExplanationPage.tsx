@@ -31,7 +31,7 @@ export default function ExplanationPage() {
   const { data } = query;
   const actions = data && (
     <>
-      <CopyCliCommand args={["why", id]} />
+      <CopyCliCommand args={["tasks", "why", id]} />
       <Button asChild>
         <Link to={getWorkloadPath(data.kind, id)}>{t(`open.${data.kind}`)}</Link>
       </Button>

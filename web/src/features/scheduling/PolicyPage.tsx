@@ -80,7 +80,7 @@ function PolicyForm({ status }: { status: Schemas["SchedulerStatus"] }) {
       {save.error && <Problem error={save.error} className="mx-4 mb-4" />}
       <Can action="provider.manage">
         <div className="flex flex-wrap items-center justify-end gap-2 border-t px-4 py-3">
-          <CopyCliCommand args={["scheduler", "set", chosen]} className="mr-auto -ml-2" />
+          <CopyCliCommand args={["providers", "policies", "set", chosen]} className="mr-auto -ml-2" />
           {status.is_overridden && (
             <Button disabled={save.isPending} onClick={() => save.mutate(null)}>
               {t("policy.reset")}

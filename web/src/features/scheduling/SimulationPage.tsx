@@ -99,7 +99,7 @@ export default function SimulationPage() {
           </CardBody>
           <div className="flex flex-wrap items-center justify-between gap-2 border-t px-4 py-3">
             <CopyCliCommand
-              args={["simulate", ...repeat("--lose", body.lose), ...option("--policy", body.policy)]}
+              args={["providers", "simulate", ...repeat("--lose", body.lose), ...option("--policy", body.policy)]}
               className="-ml-2"
             />
             <Button type="submit" variant="primary" loading={run.isPending}>

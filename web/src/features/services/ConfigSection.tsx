@@ -107,7 +107,7 @@ function ConfigDialog(props: { service: Service; draft: Draft; onSaved: () => vo
       description={t("config.effect")}
       confirmLabel={t("save")}
       disabled={!!problem}
-      cli={[...projectOption, "services", "configure", service.name, "FILE", "--expect-version", draft.newest]}
+      cli={[...projectOption, "services", "config", "set", service.name, "FILE", "--expect-version", draft.newest]}
       onConfirm={save}
     >
       <Field label={t("config.values")} error={problem}>

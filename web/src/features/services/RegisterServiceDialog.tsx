@@ -49,7 +49,7 @@ export function RegisterServiceDialog({ service, onClose }: { service?: Service;
   };
   const cli = [
     ...useProjectOption(service?.project),
-    ...["services", "register", name || "NAME", ...(body.endpoints.length ? body.endpoints : ["URL"])],
+    ...["services", "create", name || "NAME", ...(body.endpoints.length ? body.endpoints : ["URL"])],
     ...["--type", body.type, ...option("--health-check", body.health_check)],
     ...["--health-interval", `${form.interval}s`, "--timeout", `${form.timeout}s`, "--max-requests", form.maxRequests],
     ...repeat("--depends-on", body.dependencies),

@@ -110,7 +110,7 @@ export default function TerminalTab() {
           </span>
           {active && <span className="max-sm:hidden">{t("leave")}</span>}
           {instance && (
-            <CopyCliCommand args={["exec", "--instance", instance.name, app, instance.component, ...command]} />
+            <CopyCliCommand args={["exec", "-a", app, "--instance", instance.name, instance.component, ...command]} />
           )}
         </div>
       </Card>

@@ -33,7 +33,7 @@ export const en = {
     title: "Sign in",
     description: "Manage the node at {{host}}.",
     token: "Token or sign-in link",
-    help: "`iarnet console` prints a sign-in link. The token is also in the file `token` in the node's data directory.",
+    help: "`iarnet open --console` prints a sign-in link. The token is also in the file `token` in the node's data directory.",
     invalid: "The node rejected this token. Check that it belongs to this node.",
     switchAccount: "This link signs you out, and signs you in as {{name}}. Continue only if that is your own account.",
     rejected: "The node rejected the token. Sign in with its current token.",

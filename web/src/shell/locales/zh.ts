@@ -36,7 +36,7 @@ export const zh: Translation<typeof en> = {
     title: "登录",
     description: "管理位于 {{host}} 的节点。",
     token: "令牌或登录链接",
-    help: "`iarnet console` 会输出登录链接。令牌也保存在节点数据目录的 `token` 文件中。",
+    help: "`iarnet open --console` 会输出登录链接。令牌也保存在节点数据目录的 `token` 文件中。",
     invalid: "节点拒绝了此令牌。请确认它属于当前节点。",
     switchAccount: "此链接会退出当前账户，并以 {{name}} 的身份登录。请仅在这是你自己的账户时继续。",
     rejected: "节点拒绝了令牌。请使用节点当前的令牌登录。",

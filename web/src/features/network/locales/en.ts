@@ -60,7 +60,7 @@ export const en = {
   },
   join: {
     action: "Join network",
-    description: "Create a join token on an admin node, on its Network page or with iarnet network token.",
+    description: "Create a join token on an admin node, on its Network page or with iarnet network tokens create.",
     token: "Join token",
     done: "Joined the network",
   },

@@ -57,7 +57,7 @@ export const zh: Translation<typeof en> = {
   },
   join: {
     action: "加入网络",
-    description: "请在管理节点的“网络”页面或使用 iarnet network token 创建加入令牌。",
+    description: "请在管理节点的“网络”页面或使用 iarnet network tokens create 创建加入令牌。",
     token: "加入令牌",
     done: "已加入网络",
   },

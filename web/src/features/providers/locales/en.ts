@@ -157,7 +157,7 @@ export const en = {
     created: "Added",
     updated: "Last updated",
     configured:
-      "The node’s configuration defines this provider. To change it, edit the sections “{{section}}” and “resource_limits” in config.yaml, and restart the node. The command “iarnet config” shows each setting and its source.",
+      "The node’s configuration defines this provider. To change it, edit the sections “{{section}}” and “resource_limits” in config.yaml, and restart the node. The command “iarnet node config” shows each setting and its source.",
     shared: "A peer shares this provider, so it can be edited only on that node.",
     showPeer: "Show the peer",
   },

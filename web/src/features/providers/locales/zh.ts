@@ -155,7 +155,7 @@ export const zh: Translation<typeof en> = {
     created: "创建时间",
     updated: "最后更新",
     configured:
-      "此资源由节点配置定义。如需修改，请编辑 config.yaml 中的“{{section}}”和“resource_limits”部分，然后重启节点。命令“iarnet config”可显示每项设置及其来源。",
+      "此资源由节点配置定义。如需修改，请编辑 config.yaml 中的“{{section}}”和“resource_limits”部分，然后重启节点。命令“iarnet node config”可显示每项设置及其来源。",
     shared: "此资源由对等节点共享，只能在该节点上编辑。",
     showPeer: "查看节点",
   },

@@ -261,7 +261,7 @@ export const en = {
     providers: "Select none to allow all.",
     regions: "Separated by commas.",
     labels: "One `key=value` per line.",
-    variables: "Values are stored in plain text. For credentials, store a secret with `iarnet secrets set NAME`.",
+    variables: "Values are stored in plain text. For credentials, store a secret with `iarnet env secrets set NAME`.",
     inputs: "The task finds them in the directory `$IARNET_INPUT_DIR`.",
     outputs: "You can download what the task writes to `$IARNET_OUTPUT_DIR`.",
   },

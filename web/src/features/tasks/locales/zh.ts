@@ -253,7 +253,7 @@ export const zh: Translation<typeof en> = {
     providers: "不选择则不作限制。",
     regions: "用逗号分隔。",
     labels: "每行一个 `key=value`。",
-    variables: "变量值以明文保存。凭据请先用 `iarnet secrets set NAME` 保存为密钥。",
+    variables: "变量值以明文保存。凭据请先用 `iarnet env secrets set NAME` 保存为密钥。",
     inputs: "任务可在 `$IARNET_INPUT_DIR` 目录中读取这些文件。",
     outputs: "任务写入 `$IARNET_OUTPUT_DIR` 的文件可供下载。",
   },
