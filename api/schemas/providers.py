@@ -122,6 +122,9 @@ class ComputeResource(Value):
     architecture: str
     is_registered: bool
     credentials: list[str]
+    counts_in_total: bool = Field(
+        default=False, description="Whether a sum of capacity includes it: true for one active provider per machine."
+    )
 
 
 class ComputeResourceList(HostInfo):

@@ -98,8 +98,11 @@ async def load_app_statuses(
     providers = {state.info.id: state for state in await store.providers.list_states()}
     suspended = {(e.instance, e.provider_id) for e in await store.traffic.list_endpoints() if e.state == "suspended"}
     events = await store.events.list_latest(events_per_app) if events_per_app else {}
+    resources = {each.name for each in await store.resources.list_resources(projects)}
     statuses = []
     async for app, records, usage in iterate_app_usage(store, now, projects):
+        if app.name in resources:
+            continue
         # A job is not expected to keep running, and a stopped application has nothing to check.
         checked = [record for record in records if record.should_run and app.status != "stopped"]
         checks = [_check_instance(record, providers, suspended, now) for record in checked]

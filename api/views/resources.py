@@ -12,6 +12,7 @@ from iarnet.models.resources import GIB, Capacity, ResourceKind, Resources
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.registry import registered_provider_info
+from iarnet.scheduling.placement.capacity import select_distinct_machines
 
 _MASK = "********"
 _NO_CAPACITY = Capacity(total=Resources(), used=Resources(), available=Resources())
@@ -24,7 +25,11 @@ async def list_resources(context: ApiContext) -> list[ComputeResource]:
     states = {id: _create_pending_state(each, now) for id, each in registered.items()}
     states |= {state.info.id: state for state in await rows.list_states()}
     created = await rows.list_creation_times()
-    return [describe_resource(states[id], registered.get(id), created.get(id, now), now) for id in sorted(states)]
+    counted = {state.info.id for state in select_distinct_machines([*states.values()])}
+    described = (
+        describe_resource(states[id], registered.get(id), created.get(id, now), now) for id in sorted(states)
+    )
+    return [each.model_copy(update={"counts_in_total": each.id in counted}) for each in described]
 
 
 async def get_resource(context: ApiContext, provider_id: str) -> ComputeResource:

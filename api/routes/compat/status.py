@@ -28,5 +28,6 @@ async def list_app_statuses(
     """Return the status, uptime, usage and health of every application, as last recorded.
 
     Volumes are measured in the background, at most every 5 minutes. Storage is absent until that has finished.
+    The applications that run resources are left out.
     """
     return await load_app_statuses(context, events_per_app=logs, projects=projects)

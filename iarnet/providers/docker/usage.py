@@ -101,12 +101,18 @@ def engine_disk_usage(info: dict[str, Any]) -> DiskUsage | None:
     root = Path(info["DockerRootDir"])
     for directory in (root, *root.parents):
         try:
-            return DiskUsage(*shutil.disk_usage(directory))
+            return measure_disk(directory)
         except PermissionError:
             continue
         except OSError:
             break
     return None
+
+
+def measure_disk(directory: Path) -> DiskUsage:
+    """Measure the file system that holds a directory. As in the percentage of `df`, reserved blocks are left out."""
+    _, used, free = shutil.disk_usage(directory)
+    return DiskUsage(used + free, used, free)
 
 
 def to_capacity(total: Resources, used: Resources) -> Capacity:

@@ -62,7 +62,7 @@ class UsageSampler:
         used = Resources(
             cpu_millis=self._host.used_cpu_millis(),
             memory_bytes=ram.total - ram.available,
-            storage_bytes=storage.total - storage.free if storage else 0,
+            storage_bytes=storage.used if storage else 0,
         )
         return to_capacity(total_resources(info, storage), used)
 

@@ -1,6 +1,5 @@
 """The capacity of the node's machine, and the usage of the programs that it supervises."""
 
-import shutil
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -11,7 +10,7 @@ import psutil
 
 from iarnet.models.provider import UsageSample
 from iarnet.models.resources import Capacity, Resources
-from iarnet.providers.docker.usage import HostCpuMeter, to_capacity
+from iarnet.providers.docker.usage import HostCpuMeter, measure_disk, to_capacity
 from iarnet.providers.host.supervision import ProgramStart
 
 
@@ -24,14 +23,14 @@ class HostUsageSampler:
 
     def measure_capacity(self, directory: Path) -> Capacity:
         """Measure the machine, with the storage of the file system that holds `directory`."""
-        memory, disk = psutil.virtual_memory(), shutil.disk_usage(directory)
+        memory, disk = psutil.virtual_memory(), measure_disk(directory)
         cpu_millis = (psutil.cpu_count() or 1) * 1000
         return to_capacity(
             Resources(cpu_millis=cpu_millis, memory_bytes=memory.total, storage_bytes=disk.total),
             Resources(
                 cpu_millis=self._host.used_cpu_millis(),
                 memory_bytes=memory.total - memory.available,
-                storage_bytes=disk.total - disk.free,
+                storage_bytes=disk.used,
             ),
         )
 

@@ -190,6 +190,7 @@ async def test_application_routes_refuse_a_resource(main: ApiContext, client: ht
         assert (response.status_code, "iarnet resources set main" in response.text) == (409, True), path
     assert [each["name"] for each in (await client.get("/api/v1/apps")).json()["apps"]] == ["shop"]
     assert [each["id"] for each in (await client.get("/api/applications")).json()] == ["shop"]
+    assert [each["id"] for each in (await client.get("/api/status")).json()] == ["shop"]
     assert len((await client.get("/application/apps")).json()["applications"]) == 1
     assert "declaration" not in (await client.get(app)).json()["git"]
 

@@ -3660,6 +3660,7 @@ export interface paths {
          * @description Return the status, uptime, usage and health of every application, as last recorded.
          *
          *     Volumes are measured in the background, at most every 5 minutes. Storage is absent until that has finished.
+         *     The applications that run resources are left out.
          */
         get: operations["compatApplicationStatuses"];
         put?: never;
@@ -10289,6 +10290,12 @@ export interface components {
             is_registered: boolean;
             /** Credentials */
             credentials: string[];
+            /**
+             * Counts In Total
+             * @description Whether a sum of capacity includes it: true for one active provider per machine.
+             * @default false
+             */
+            counts_in_total: boolean;
         };
         /**
          * ComputeResourceList

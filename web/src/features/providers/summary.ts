@@ -6,9 +6,11 @@ type Provider = Schemas["ComputeResource"];
 /** What a provider offers. The API counts cores, GiB and devices. */
 export type AmountKind = Provider["unmeasured"][number];
 
-/** Add up an amount over the connected providers. */
+/** Add up an amount over the connected providers, each machine once. */
 export function sumAmount(providers: readonly Provider[], kind: AmountKind): { total: number; used: number } {
-  const amounts = providers.filter((each) => each.status === "connected").map((each) => each[kind]);
+  const amounts = providers
+    .filter((each) => each.status === "connected" && each.counts_in_total)
+    .map((each) => each[kind]);
   return {
     total: amounts.reduce((sum, each) => sum + (each?.total ?? 0), 0),
     used: amounts.reduce((sum, each) => sum + (each?.used ?? 0), 0),
