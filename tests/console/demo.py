@@ -82,7 +82,7 @@ def deploy_shop(node: NodeProcess, repositories: Path, base_url: str) -> None:
 
 def deploy_small_applications(node: NodeProcess, repositories: Path, base_url: str) -> None:
     """Deploy a running, a stopped and a failed application."""
-    application(repositories / "handbook", server())
+    application(repositories / "handbook", server(schedules='{reindex: {cron: "0 3 * * *", command: echo done}}'))
     application(repositories / "newsletter", worker("sender"))
     broken = server("api", "sh /api.sh", needs="[ledger]", publish="false")
     image = next(line for line in broken[1].splitlines() if "image:" in line).strip()
@@ -102,6 +102,14 @@ def deploy_small_applications(node: NodeProcess, repositories: Path, base_url: s
     run_command(node, "apps", "set", "billing", "--description", "Invoices and payment reminders")
 
 
+def add_database_and_rollout(node: NodeProcess) -> None:
+    """Bind a store that has a backup to the handbook, and leave a rollout of the handbook open."""
+    run_command(node, "resources", "create", "redis", "sessions")
+    run_command(node, "resources", "bind", "-a", "handbook", "sessions")
+    run_command(node, "backups", "create", "sessions")
+    run_command(node, "deploy", "handbook", "--set", "web.rollout.strategy=blue-green", "--set", "web.env.THEME=dark")
+
+
 def add_peer(node: NodeProcess, peer: NodeProcess, repositories: Path, base_url: str) -> None:
     """Create a network of both nodes, and deploy an application on the peer."""
     run_command(node, "network", "create")
@@ -112,7 +120,7 @@ def add_peer(node: NodeProcess, peer: NodeProcess, repositories: Path, base_url:
 
 
 def submit_tasks(node: NodeProcess) -> None:
-    """Submit tasks that succeed, fail, keep running and wait."""
+    """Submit tasks that succeed, fail, keep running and wait, and a claim."""
     submit(
         node,
         describe_script("echo 12 tables copied", name="backup"),
@@ -120,6 +128,8 @@ def submit_tasks(node: NodeProcess) -> None:
         describe_script("echo rendering; sleep 3600", name="render", count=2, timeout_s=0),
         describe_script("echo published", name="publish", depends_on=["render"]),
     )
+    claim = {"spec": {"container": describe_script("sleep 3600", name="notebook")}}
+    node.api("POST", "/api/v1/claims", claim).raise_for_status()
 
 
 def send_traffic(address: str, stopped: threading.Event) -> None:
@@ -147,6 +157,7 @@ def main() -> None:
             deploy_shop(node, repositories, f"{host}/acme")
             threading.Thread(target=send_traffic, args=(node.address("shop", "web"), stopped), daemon=True).start()
             deploy_small_applications(node, repositories, f"{host}/acme")
+            add_database_and_rollout(node)
             submit_tasks(node)
             with run_demo_node(directory / PEER_NODE) as peer:
                 add_peer(node, peer, repositories, f"{host}/acme")

@@ -11,13 +11,14 @@ from typing import Literal
 from playwright.sync_api import Browser, Page, ViewportSize, expect
 
 from tests.console.demo import MAIN_NODE, PEER_NODE
-from tests.support.console.browser import DESKTOP, LOCALES, PHONE, ROOT, launch_chromium
+from tests.support.console.browser import DESKTOP, LAPTOP, LOCALES, PHONE, ROOT, launch_chromium
 from tests.support.node.harness import NodeProcess, until
 
 # Each appearance is a theme and a window size.
 APPEARANCES: dict[str, tuple[Literal["light", "dark"], ViewportSize]] = {
     "light": ("light", {"width": DESKTOP, "height": 900}),
     "dark": ("dark", {"width": DESKTOP, "height": 900}),
+    "laptop": ("light", LAPTOP),
     "phone": ("light", {"width": PHONE, "height": 844}),
 }
 # The views in docs/images, each with its language and appearance.
@@ -64,6 +65,18 @@ def press(*labels: str) -> Callable[[Page], None]:
     return run
 
 
+def follow(*labels: str) -> Callable[[Page], None]:
+    """Return a step that follows links in turn, each to a page with another title."""
+
+    def run(page: Page) -> None:
+        for label in labels:
+            title = page.title()
+            page.get_by_role("link", name=re.compile(label)).first.click()
+            expect(page).not_to_have_title(title)
+
+    return run
+
+
 def open_shell(page: Page) -> None:
     """Connect the terminal and run a command in it."""
     press("Connect|连接")(page)
@@ -89,31 +102,34 @@ _MORE = "More actions|更多操作"
 VIEWS = {
     "overview": View("", "canvas"),
     "palette": View("", "canvas", lambda page: page.keyboard.press("Control+k")),
+    "new": View("apps", prepare=press("New|新建")),
     "apps": View("apps"),
     "host": View("host", "canvas"),
-    "node-log": View("node-log", "[role=log]"),
+    "node-log": View("host/log", "[role=log]"),
     "import": View("import"),
     "import-components": View("import?app=shop-staging", "[role=group][aria-label=api]"),
     "import-graph": View("import?app=shop-staging&view=graph", _GRAPH),
     "import-plan": View("import?app=shop-staging&step=plan", "table"),
     "app": View("apps/shop", _GRAPH),
     "app-failed": View("apps/billing", _GRAPH),
-    "app-scale": View("apps/shop/volumes", prepare=press(_MORE, "Scale|扩缩容")),
-    "app-delete": View("apps/shop/events", prepare=press(_MORE, "Delete|删除")),
+    "app-scale": View("apps/shop/data", prepare=press(_MORE, "Scale|扩缩容")),
+    "app-delete": View("apps/shop/jobs", prepare=press(_MORE, "Delete|删除")),
     "deployments": View("apps/shop/deployments", "table"),
+    "rollout": View("apps/handbook/deployments", "[data-rollout]"),
     "deployment": View("apps/shop/deployments/shop.1", "details"),
     "deployment-failed": View("apps/billing/deployments/billing.1", "details"),
     "deployment-retry": View("apps/billing/deployments/billing.1", "details", press("Retry with|修改后重试")),
     "logs": View("apps/shop/logs", "[role=log]"),
     "metrics": View("apps/shop/metrics?range=15m", "canvas"),
-    "events": View("apps/shop/events", "table"),
+    "environments": View("apps/shop/environments", "table"),
     "variables": View("apps/shop/variables", "table"),
     "variable-add": View("apps/handbook/variables", "table", press("Add variable|添加变量")),
-    "domains": View("apps/shop/domains", "table"),
-    "domain-add": View("apps/handbook/domains", prepare=press("Add domain|添加域名")),
-    "volumes": View("apps/shop/volumes", "table"),
-    "revisions": View("apps/shop/revisions"),
-    "rollback": View("apps/shop/revisions?revision=1", prepare=press("Roll back|回滚")),
+    "settings": View("apps/shop/settings", "table"),
+    "domain-add": View("apps/handbook/settings", prepare=press("Add domain|添加域名")),
+    "jobs": View("apps/handbook/jobs", "table"),
+    "data": View("apps/shop/data", "table"),
+    "revisions": View("apps/shop/deployments?revision=latest", "[role=dialog]"),
+    "rollback": View("apps/shop/deployments?revision=1", prepare=press("Roll back|回滚")),
     "orchestration": View("apps/shop/orchestration?component=api", _GRAPH),
     "orchestration-edit": View("apps/shop/orchestration?component=api", _GRAPH, press("Edit|编辑")),
     "code": View("apps/shop/code?path=api/main.py", ".view-line", scroll_editor),
@@ -128,6 +144,16 @@ VIEWS = {
     "network-peer": View("network", "figure button", press(PEER_NODE)),
     "network-token": View("network", "figure button", press("Create join token|创建加入令牌")),
     "status": View("status", "figure button"),
+    "resource": View("resources/sessions"),
+    "task": View("tasks", "table", follow("import-orders")),
+    "task-why": View("tasks", "table", follow("import-orders", "Why|调度原因")),
+    "claim": View("gpus/claims", "table", follow("notebook")),
+}
+# Every other page that has no parameter in its path.
+VIEWS |= {
+    path.replace("/", "-"): View(path)
+    for path in re.findall(r'^  \{ path: "([\w/-]+)"', (ROOT / "web/src/routes.ts").read_text(), re.MULTILINE)
+    if path not in {"temporal", "access", *(view.path for view in VIEWS.values() if not view.prepare)}
 }
 
 

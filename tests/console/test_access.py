@@ -24,7 +24,10 @@ APP = "access-board"
 OpenPage = Callable[..., Page]
 
 # The controls that change nothing on the node, except that everyone manages their own API tokens.
-HARMLESS = r"Copy|Download|Export|Show|View|Search|Zoom|Fit|Follow|Pause|Refresh now|Actions (for|of)|Create a token"
+HARMLESS = (
+    r"Copy|Download|Export|Show|View|Search|Zoom|Fit|Follow|Pause|Refresh now|Actions (for|of)|Create a token"
+    r"|Environment"
+)
 LIST_CONTROLS = """(root) =>
   [...root.querySelectorAll("button, [role=menuitem], a[href*='/new'], a[href*='/import']")]
   .filter((each) => !each.matches("[aria-pressed], [role=radio], [role=switch]"))
@@ -55,7 +58,12 @@ def workload_paths(node: NodeProcess, tmp_path_factory: pytest.TempPathFactory) 
     create("POST", "/allocations", {"name": "held", "required_resources": {"cpu_cores": 0.1, "memory_mb": 32}})
     wait_for_end(node, task)
     deployment = node.api("GET", f"/api/v1/apps/{APP}").json()["deployment"]["id"]
-    return [f"/ui/apps/{APP}", f"/ui/apps/{APP}/deployments/{deployment}", f"/ui/tasks/{task}"]
+    return [
+        f"/ui/apps/{APP}",
+        f"/ui/apps/{APP}/environments",
+        f"/ui/apps/{APP}/deployments/{deployment}",
+        f"/ui/tasks/{task}",
+    ]
 
 
 def sign_in(page: Page, name: str, password: str = PASSWORD) -> None:
@@ -95,7 +103,7 @@ def visit_all_pages(page: Page, paths: list[str]) -> Iterator[str]:
         link = page.locator(f"nav a[href='{path}']")
         if link.count():
             link.first.click()
-            expect(page.locator(f"nav a[href='{path}'][aria-current]").first).to_be_visible()
+            expect(page.locator(f"nav a[href='{path}'][aria-current=page]").first).to_be_visible()
         else:
             page.goto(path)
         expect(page.get_by_role("heading", level=1).first).to_be_visible()
@@ -209,7 +217,7 @@ def test_viewer_is_offered_no_change(
     token = add_user_over_http(node.url, node.token, name, "viewer", project)
     page = open_page(f"/ui/#token={token}", signed_in=False)
     offered = {path: list_controls(page) for path in visit_all_pages(page, workload_paths)}
-    assert {"/ui/tasks/templates", f"/ui/apps/{APP}/firewall", "/ui/projects/quotas"} < offered.keys()
+    assert {"/ui/tasks/templates", f"/ui/apps/{APP}/settings", "/ui/projects/quotas"} < offered.keys()
     assert ("/ui/network" in offered) == (project is None)
     # The names of an allocation, a provider and a node open their details.
     rows = ["held", node.name, *(each["name"] for each in node.api("GET", "/api/resources").json()["resources"])]
@@ -218,6 +226,8 @@ def test_viewer_is_offered_no_change(
     assert {path: names for path, names in changes.items() if names} == {}
 
     page.goto(f"/ui/apps/{APP}")
+    expect_title(page, APP)
+    expect(page.get_by_role("button", name="New", exact=True)).to_have_count(0)
     page.get_by_role("button", name="Search").click()
     expect(page.get_by_role("option", name=APP)).to_be_visible()
     expect(page.get_by_role("dialog").get_by_role("group", name="Actions")).to_have_count(0)
@@ -230,7 +240,9 @@ def test_pages_request_only_what_a_project_role_allows(
 ) -> None:
     token = add_user_over_http(node.url, node.token, f"{role}-vision", role, "vision")
     page = open_page(f"/ui/#token={token}", signed_in=False)
-    visited = set(visit_all_pages(page, [*workload_paths, "/ui/tasks/new"]))
+    visited = set(
+        visit_all_pages(page, [*workload_paths, "/ui/tasks/new", "/ui/import", f"/ui/apps/{APP}/orchestration"])
+    )
     assert f"/ui/apps/{APP}/code" in visited
     assert ({"/ui/audit", f"/ui/apps/{APP}/terminal"} < visited) == (role == "administrator")
     page.goto(f"/ui/apps/{APP}")
@@ -321,7 +333,7 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     confirm(page, "Revoke nightly", "Revoke")
     assert httpx.get(f"{node.url}/api/auth/me", headers=headers, trust_env=False).status_code == 401
 
-    page.goto(f"{workload_paths[0]}/firewall")
+    page.goto(f"{workload_paths[0]}/settings#firewall")
     click(page, "Add a rule")
     dialog.get_by_label("Client addresses").fill("127.0.0.0/8")
     confirm(page, "Add a rule", "Add")
@@ -331,7 +343,7 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     confirm(page, "Remove restrict-sources", "Remove")
     expect(page.get_by_text("No firewall rules")).to_be_visible()
 
-    follow(page, "Costs")
+    follow(page, "Settings", "Costs")
     expect(find_row(page, APP)).to_contain_text("vision")
     inspect(page, "costs", "tbody tr")
     page.get_by_label("Group by").select_option("project")

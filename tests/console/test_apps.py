@@ -55,6 +55,11 @@ def open_tab(page: Page, name: str) -> None:
     page.get_by_role("navigation", name="Application sections").get_by_role("link", name=name).click()
 
 
+def open_revisions(page: Page) -> None:
+    open_tab(page, "Deployments")
+    page.get_by_role("link", name="Revisions and rollback").click()
+
+
 def confirm(page: Page, node: NodeProcess, app: str, label: str, command: str) -> None:
     """Check the open dialog and its CLI command, submit it, and wait until the change has succeeded."""
 
@@ -79,7 +84,7 @@ def test_markup_stays_text(node: NodeProcess, page: Page, tmp_path: Path) -> Non
     import_app(node, "markup-card", application(tmp_path / "app", worker("idle")), title=MARKUP)
     event = AppEvent(time=datetime.now(UTC), app="markup-card", kind="instance.restarted", message=f"Said {MARKUP}")
     write_to_store(node, lambda store: store.events.add(event))
-    page.goto("/ui/apps/markup-card/events")
+    page.goto("/ui/apps/markup-card/deployments")
     expect(page.get_by_role("heading", level=1)).to_have_text(MARKUP)
     expect(page.get_by_role("cell", name=f"Said {MARKUP}")).to_be_visible()
     expect(page.locator("main img, main b")).to_have_count(0)
@@ -119,10 +124,10 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     expect(instances).to_have_count(3)
     take_screenshots("app-overview", f"/ui/apps/{app}", wait_for_content)
 
-    open_tab(page, "Revisions")
+    open_revisions(page)
     expect(page.get_by_role("list", name="Configuration changes")).to_contain_text(re.compile("replicas.*1.*2"))
     assert_accessible(page)
-    take_screenshots("app-revisions", f"/ui/apps/{app}/revisions", wait_for_content)
+    take_screenshots("app-revisions", f"/ui/apps/{app}/deployments?revision=2", wait_for_content)
     click(page, "Roll back to r1")
     confirm(page, node, app, "Roll back to r1", f"iarnet rollback {app} --revision r1")
     open_tab(page, "Overview")
@@ -137,11 +142,11 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     click(page, "Stop")
     confirm(page, node, app, "Stop", f"iarnet apps stop {app}")
     expect(page.get_by_text("No instances")).to_be_visible()
-    open_tab(page, "Volumes")
+    open_tab(page, "Data")
     expect(page.get_by_role("row", name=f"{app}/ledger/data")).to_contain_text("Idle")
     assert_accessible(page)
-    take_screenshots("app-volumes", f"/ui/apps/{app}/volumes", wait_for_content)
-    take_screenshots("app-events", f"/ui/apps/{app}/events", wait_for_content)
+    take_screenshots("app-volumes", f"/ui/apps/{app}/data", wait_for_content)
+    take_screenshots("app-events", f"/ui/apps/{app}/deployments", wait_for_content)
     click(page, f"Delete {app}/ledger/data")
     page.get_by_role("dialog").get_by_role("textbox").fill(f"{app}/ledger/data")
     click(page, "Delete")
@@ -183,13 +188,14 @@ def test_variables_and_secrets(node: NodeProcess, page: Page, tmp_path: Path, ta
     click(page, "Edit API_KEY")
     expect(dialog.get_by_label("Value")).to_have_value("")
     click(dialog, "Cancel")
-    open_tab(page, "Revisions")
+    open_revisions(page)
     expect(page.get_by_role("listitem").filter(has_text="env.API_KEY")).to_contain_text("Secret")
     assert SECRET not in page.content()
     for path in (f"/api/v1/apps/{app}/revisions/3/changes?since=1", f"/api/applications/{app}"):
         text = node.api("GET", path).text
         assert "a b" in text
         assert SECRET not in text
+    click(page, "Close")
     open_tab(page, "Variables")
     click(page, "Remove MODE")
     confirm(page, node, app, "Remove", f"iarnet env rm -a {app} MODE --component web")
@@ -202,14 +208,14 @@ def test_domains_and_failure_banner(node: NodeProcess, page: Page, tmp_path: Pat
     source = application(tmp_path / "app", server())
     import_app(node, app, source, description="Internal documentation")
     assert deploy(node, app) == "succeeded"
-    page.goto(f"/ui/apps/{app}/domains")
+    page.goto(f"/ui/apps/{app}/settings")
     dialog = page.get_by_role("dialog")
     click(page, "Add domain")
     dialog.get_by_label("Domain").fill("handbook.localhost")
     assert_accessible(page)
     click(dialog, "Add domain")
     expect(page.get_by_role("row", name="handbook.localhost")).to_contain_text("web:8080")
-    take_screenshots("app-domains", f"/ui/apps/{app}/domains", wait_for_content)
+    take_screenshots("app-domains", f"/ui/apps/{app}/settings", wait_for_content)
     click(page, "Remove handbook.localhost")
     click(dialog, "Remove")
     expect(page.get_by_text("No domains")).to_be_visible()
@@ -218,8 +224,8 @@ def test_domains_and_failure_banner(node: NodeProcess, page: Page, tmp_path: Pat
     assert deploy(node, app) == "rolled-back"
     expect(page.get_by_role("alert")).to_contain_text("failed and was rolled back")
     assert_accessible(page)
-    take_screenshots("app-failure", f"/ui/apps/{app}/revisions", wait_for_content)
-    open_tab(page, "Revisions")
+    take_screenshots("app-failure", f"/ui/apps/{app}/deployments?revision=2", wait_for_content)
+    open_revisions(page)
     expect(page.get_by_role("link", name=re.compile("^r2 "))).to_contain_text("Not released")
     expect(page.get_by_role("button", name="Roll back")).to_have_count(0)
     page.get_by_role("link", name="View code changes").click()

@@ -1,4 +1,4 @@
-"""The autoscaling section of an application's overview."""
+"""The autoscaling section of an application's settings."""
 
 from pathlib import Path
 
@@ -17,7 +17,7 @@ def test_add_edit_and_remove_an_autoscaler(
 ) -> None:
     browser_errors.allow_status(400, "/autoscalers/crunch")
     node.ok("deploy", application(tmp_path / "app", worker("crunch")).url, "--name", "elastic")
-    page.goto("/ui/apps/elastic")
+    page.goto("/ui/apps/elastic/settings")
     click(page, "Add autoscaler")
     dialog, table = page.get_by_role("dialog"), page.get_by_role("table", name="Autoscaling")
     dialog.get_by_label("CPU (%)").fill("")

@@ -48,12 +48,12 @@ def test_pages_open_while_containers_start(
     with ThreadPoolExecutor() as pool:
         run = pool.submit(node.wait_for_run, node.api("POST", f"/api/v1/apps/{app}/deploy", {}))
         until(lambda: node.instances(app), "the first container exists")
-        for name in cycle(("Deployments", "Logs", "Metrics", "Events", "Variables", "Volumes", "Orchestration")):
+        for name in cycle(("Deployments", "Logs", "Metrics", "Variables", "Data", "Jobs", "Settings")):
             tabs.get_by_role("link", name=name).click()
             expect(tabs.get_by_role("link", name=name)).to_have_attribute("aria-current", "page")
             expect(page.locator("[data-loading]")).to_have_count(0)
             assert not page.get_by_text(re.compile("ConnectionFailed|could not be loaded")).count()
-            if run.done() and name == "Orchestration":
+            if run.done() and name == "Settings":
                 break
     assert run.result()["status"] == "succeeded"
     page.close()

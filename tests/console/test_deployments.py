@@ -141,10 +141,10 @@ def test_broken_component_is_diagnosed_and_fixed(
     rows = page.get_by_role("table", name="Deployment history").locator("tbody tr")
     expect(rows).to_contain_text(["#2 RetrySucceeded", "#1 DeployFailed"])
     assert_accessible(page)
-    take_screenshots("deployments", page.url, lambda shown, _: shown.get_by_role("table").wait_for())
+    take_screenshots("deployments", page.url, lambda shown, _: shown.get_by_role("table").first.wait_for())
     page.get_by_label("Status").select_option("failed")
     expect(rows).to_have_count(1)
-    rows.get_by_role("link").click()
+    rows.get_by_role("link", name="#1").click()
     expect(page.get_by_text("A later change has replaced this deployment.")).to_be_visible()
     expect(page.get_by_role("button", name="Retry")).to_have_count(0)
 
@@ -177,7 +177,7 @@ def test_written_files_are_confirmed_and_kept_in_a_volume(page: Page, node: Node
     expect_status(page, 3, "Succeeded")
     assert_accessible(page)
 
-    page.goto(f"/ui/apps/{app}/volumes")
+    page.goto(f"/ui/apps/{app}/data")
     page.get_by_role("button", name="Keep in a volume").click()
     page.get_by_role("button", name="Keep in a volume").click()
     expect_status(page, 4, "Succeeded")

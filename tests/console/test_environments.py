@@ -64,7 +64,16 @@ def test_a_preview_is_created_promoted_and_deleted(
 
     page.get_by_role("button", name="Promote staged-br-main").click()
     submit("Promote")
-    page.get_by_role("link", name="Environments").click()
+    switcher = page.get_by_role("button", name="Environment: ")
+    expect(page).to_have_url("/ui/apps/staged/deployments")
+    switcher.click()
+    page.get_by_role("menuitemradio", name="br-main").click()
+    expect(switcher).to_have_text("br-main")
+    expect(page).to_have_url("/ui/apps/staged-br-main/deployments")
+    page.go_back()
+    expect(page.get_by_role("heading", level=1)).to_have_text("staged")
+    switcher.click()
+    page.get_by_role("menuitem", name="View environments and previews").click()
     expect(page.get_by_text("Images from staged-br-main r1")).to_be_visible(timeout=WAIT_MS)
     inspect(page, "environments", "tbody tr")
 

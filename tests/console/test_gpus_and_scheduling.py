@@ -274,6 +274,7 @@ def test_task_options_reach_the_node_and_the_placement_is_explained(
     copy_ids = node.ok(command[0], "--detach", *command[1:]).out.split()
     assert get_task(node, copy_ids[0])["spec"] == spec
 
+    page.get_by_role("link", name="Infrastructure").click()
     page.get_by_role("link", name="Scheduling").click()
     expect(find_region(page, "Waiting").get_by_role("listitem")).to_have_count(4)
     page.locator(f"[data-decision='{blocker}'] summary").press("Enter")

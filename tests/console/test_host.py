@@ -37,14 +37,14 @@ def test_node_log_follows_filters_and_continues_after_a_restart(
     browser_errors: BrowserErrors,
     take_screenshots: Callable[..., None],
 ) -> None:
-    page = open_page("/ui/node-log", node=own_node)
+    page = open_page("/ui/host/log", node=own_node)
     log = page.get_by_role("log", name="Node log")
     expect(log).to_contain_text(re.compile(r"ready\s+role=node"))
     expect(log).not_to_contain_text("method=GET")
     assert_accessible(page)
     take_screenshots(
         "node-log",
-        "/ui/node-log?requests=true",
+        "/ui/host/log?requests=true",
         lambda page, _: expect(page.get_by_role("log")).to_be_visible(),
         own_node,
     )

@@ -26,6 +26,8 @@ def test_job_is_paused_resumed_and_run(node: NodeProcess, page: Page, inspect: I
     page.goto("/ui/tasks/schedules")
     row = page.locator("[data-job='almanac/leap-day']")
     expect(row).to_contain_text("Europe/Berlin")
+    row.get_by_role("link", name="almanac/leap-day").click()
+    expect(page.get_by_role("link", name="Jobs", exact=True)).to_have_attribute("aria-current", "page")
 
     row.get_by_role("button", name="Pause almanac/leap-day").click()
     expect(row).to_contain_text("Paused")

@@ -143,7 +143,7 @@ def test_provider_is_drained_and_its_move_confirmed(
     expect_status(move, "completed")
     assert locate_data(node, "leaver") == ("rack", ["rack"])
 
-    follow(page, "Providers")
+    follow(page, "Infrastructure")
     expect(find_row(page, "local-docker")).to_contain_text("Cordoned")
     click(page, "Docker on this machine")
     click(page, "Uncordon")

@@ -1,4 +1,4 @@
-"""Deploy on push, on an application's overview."""
+"""Deploy on push, in an application's settings."""
 
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from tests.support.webhooks import build_push
 
 def test_enable_a_webhook_and_see_its_deliveries(page: Page, node: NodeProcess, tmp_path: Path) -> None:
     node.ok("apps", "import", application(tmp_path / "app", worker("idle")).url, "--name", "pushed", "--ref", "main")
-    page.goto("/ui/apps/pushed")
+    page.goto("/ui/apps/pushed/settings")
     page.get_by_role("button", name="Configure", exact=True).click()
     page.get_by_role("button", name="Save", exact=True).click()
     secret = page.get_by_text("whsec_").inner_text()

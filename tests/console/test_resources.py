@@ -52,7 +52,7 @@ def test_database_is_created_bound_rotated_and_deleted(
     browser_errors.allow_status(400, "/api/v1/resources")
     source = application(tmp_path / "reader", worker("job", stop_grace_period="1s"))
     node.ok("deploy", source.url, "--name", "reader")
-    follow(page, "Managed resources")
+    follow(page, "Data")
     click(page, "Create resource")
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Name", exact=True).fill("orders")
@@ -215,7 +215,7 @@ def test_targets_and_schedules_are_managed(
         click(page, "Find backups")
         expect(page.get_by_text("The list of backups is up to date").first).to_be_visible()
 
-        follow(page, "Schedules")
+        follow(page, "Backups")
         click(page, "Edit the schedule of uploads")
         dialog.get_by_label("Interval (hours)").fill("6")
         dialog.get_by_label("Counted from").fill(start)
@@ -223,7 +223,7 @@ def test_targets_and_schedules_are_managed(
         dialog.get_by_label("Months").fill("12")
         command = read_command(dialog)
         confirm(page, "Edit the schedule of uploads", "Save")
-        expect(find_row(page, "uploads")).to_contain_text(
+        expect(page.locator("[data-schedule=uploads]")).to_contain_text(
             re.compile(f"Every 6 hours, from {start}.*offsite.*12 monthly")
         )
         inspect(page, "backup-schedules", "[data-schedule]")
@@ -276,7 +276,7 @@ def test_service_is_registered_called_and_configured(
     # The notice of its removal can precede the response, and then the open panel reads it once more.
     browser_errors.allow_status(404, "/api/v1/services/billing/config")
     with run_backend() as backend:
-        follow(page, "Services")
+        follow(page, "Applications", "Services")
         click(page, "Register service")
         page.get_by_label("Name", exact=True).fill("billing")
         page.get_by_label("Endpoints").fill(backend.url)
@@ -349,7 +349,8 @@ def test_each_role_is_offered_only_its_actions(own_node: NodeProcess, open_page:
         expected: set[str] = set()
         for role, token, added in zip(roles, tokens, additions, strict=True):
             page = open_page(f"/ui/#token={token}", node=node, signed_in=False)
-            expect(page.get_by_role("link", name="Managed resources")).to_be_visible()
+            follow(page, "Data")
+            expect(page.get_by_role("link", name="Databases and stores")).to_be_visible()
             expect(page.get_by_role("link", name="Backups")).to_have_count(0 if role == "viewer" else 1)
             expected |= added
             loaded = "text=Redis, " if role == "viewer" else "[data-backup]"

@@ -1,4 +1,4 @@
-"""The Rollouts page."""
+"""Rollouts, on the overview and among an application's deployments."""
 
 from pathlib import Path
 
@@ -17,12 +17,22 @@ pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 def test_rollout_is_promoted_and_switched_back(
     node: NodeProcess, page: Page, inspect: Inspect, tmp_path: Path
 ) -> None:
-    source = application(tmp_path / "hues", server(rollout="{strategy: blue-green}", stop_grace_period="1s"))
+    source = application(tmp_path / "hues", server(stop_grace_period="1s"))
     node.ok("deploy", source.url, "--name", "hues")
-    node.ok("deploy", "hues", "--set", "web.env.COLOR=green")
-    page.goto("/ui/rollouts")
+    page.goto("/ui/apps/hues/deployments")
+    page.get_by_role("link", name="Edit components").click()
+    page.locator("[data-component=web]").click()
+    page.get_by_role("button", name="Edit").click()
+    page.get_by_label("Rollout strategy").select_option("blue-green")
+    page.get_by_label("Memory").fill("96Mi")
+    click(page, "Save")
+    click(page, "Review plan")
+    page.get_by_role("button", name="Apply").click()
+    page.wait_for_url("**/deployments/*")
+    page.goto("/ui/")
     rollout = page.locator('[data-rollout="hues.2"]')
     expect(rollout).to_contain_text("Awaiting approval")
+    page.goto("/ui/apps/hues/deployments")
     expect(rollout.get_by_role("link", name="Preview")).to_be_visible()
     inspect(page, "rollouts", "[data-rollout]")
 

@@ -114,6 +114,7 @@ def test_page_that_an_upgrade_removed_offers_a_reload(page: Page, browser_errors
     browser_errors.allow("dynamically imported module")
     expect_title(page, "Overview")
     page.route("**/assets/NetworkPage-*.js", lambda route: route.fulfill(status=404))
+    page.get_by_role("link", name="Infrastructure").click()
     page.get_by_role("navigation").get_by_role("link", name="Network").click()
     expect_title(page, "This page could not be loaded")
     assert_accessible(page)

@@ -11,7 +11,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, ConsoleMessage, Page, expect, sync_playwright
+from playwright.sync_api import Browser, BrowserContext, ConsoleMessage, Page, ViewportSize, expect, sync_playwright
 
 from tests.conftest import skip_missing
 
@@ -19,6 +19,7 @@ ROOT = Path(__file__).parents[3]
 TIMEOUT_MS = 60_000
 LOCALES = {"en": "en-US", "zh": "zh-CN"}
 DESKTOP, PHONE = 1440, 390
+LAPTOP: ViewportSize = {"width": 1280, "height": 720}
 _AXE = ROOT / "web" / "node_modules" / "axe-core" / "axe.min.js"
 _REPORT_VIOLATIONS = """document.addEventListener("securitypolicyviolation", (event) =>
   console.error(`CSP violation: ${event.violatedDirective} blocked ${event.blockedURI} in ${event.sourceFile}`));"""

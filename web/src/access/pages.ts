@@ -7,10 +7,6 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/import", "app.create"],
   ["/apps/:app/logs", "logs.read"],
   ["/apps/:app/variables", "app.configure"],
-  ["/apps/:app/bindings", "resource.read"],
-  ["/apps/:app/domains", "traffic.read"],
-  ["/apps/:app/firewall", "firewall.read"],
-  ["/apps/:app/volumes", "volume.read"],
   ["/apps/:app/terminal", "app.exec"],
   ["/apps/:app/orchestration", "app.configure"],
   ["/apps/:app/code", "code.read"],
@@ -18,7 +14,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/resources/*", "resource.read"],
   ["/services", "service.read"],
   ["/backups/*", "backup.read"],
-  ["/rollouts", "app.read"],
+  ["/volumes", "volume.read"],
   ["/moves", "app.read"],
   ["/tasks/new", "task.run"],
   ["/tasks/schedules", "app.read"],
@@ -36,7 +32,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/status", "app.read"],
   ["/alerts/*", "alert.read"],
   ["/host", "node.read"],
-  ["/node-log", "node.read_logs"],
+  ["/host/log", "node.read_logs"],
   ["/projects", "project.read"],
   ["/projects/quotas", "quota.read"],
   ["/costs/*", "cost.read"],
@@ -50,6 +46,6 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
 
 /** Return the permission that the page at a path needs, or undefined if there is no such page. */
 export function findPageAction(path: string): Action | undefined {
-  const pathname = path.split("?")[0] ?? "";
+  const pathname = path.split(/[?#]/)[0] ?? "";
   return PAGE_ACTIONS.find(([pattern]) => matchPath(pattern, pathname))?.[1];
 }

@@ -21,7 +21,7 @@ export function PageHeader({ title, description, badge, actions }: PageHeaderPro
   useDocumentTitle(title);
   return (
     <div className="flex flex-wrap items-start justify-between gap-x-6 gap-y-3 pb-1">
-      <div className="min-w-0">
+      <div className="min-w-0 grow basis-72">
         <div className="flex min-h-8 flex-wrap items-center gap-x-3">
           <h1 className="text-xl font-semibold tracking-tight wrap-anywhere">{title}</h1>
           {badge}

@@ -4,7 +4,7 @@ import { NavLink, type NavLinkProps } from "react-router";
 import { useCanOpen } from "@/access";
 import { cn } from "@/lib/cn";
 
-const LIST = "flex shrink-0 overflow-x-auto shadow-[inset_0_-1px_var(--color-line)] [scrollbar-width:none]";
+const LIST = "flex shrink-0 flex-wrap shadow-[inset_0_-1px_var(--color-line)]";
 const TAB =
   "inline-flex h-9 shrink-0 items-center gap-1.5 whitespace-nowrap border-b-2 border-transparent px-2.5 font-medium text-muted -outline-offset-2 hover:text-fg aria-selected:border-accent aria-selected:text-fg aria-[current=page]:border-accent aria-[current=page]:text-fg [&_svg]:size-4";
 
@@ -26,9 +26,9 @@ export function TabPanel({ className, ...props }: ComponentProps<typeof Primitiv
   return <Primitive.Content className={cn("pt-4", className)} {...props} />;
 }
 
-/** Show a row of `NavTab` links. */
+/** Show a row of `NavTab` links, which wraps on a phone. */
 export function NavTabs({ label, className, ...props }: ComponentProps<"nav"> & { label: string }) {
-  return <nav aria-label={label} className={cn(LIST, "max-md:scroll-shades", className)} {...props} />;
+  return <nav aria-label={label} className={cn(LIST, className)} {...props} />;
 }
 
 /** Show a tab that is a link to a route, if the user may open that page. */

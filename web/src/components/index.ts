@@ -1,3 +1,4 @@
+export * from "./Anchor";
 export * from "./Badge";
 export * from "./Button";
 export * from "./Card";
@@ -9,6 +10,7 @@ export * from "./ExternalLink";
 export * from "./Form";
 export * from "./Meter";
 export * from "./Page";
+export * from "./PageLink";
 export * from "./Problem";
 export * from "./Project";
 export * from "./RelativeTime";

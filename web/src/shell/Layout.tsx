@@ -9,6 +9,7 @@ import { useT } from "./locales";
 import { PageGuard } from "./PageGuard";
 import { PhoneHeader } from "./PhoneHeader";
 import { CommandPalette } from "./palette/CommandPalette";
+import { SectionPages } from "./SectionPages";
 import { Sidebar } from "./Sidebar";
 import { SignInPage } from "./SignInPage";
 
@@ -42,6 +43,7 @@ function SignedInLayout() {
         <ConnectionBanner />
         {isLoading && <div className="fixed inset-x-0 top-0 h-0.5 animate-pulse bg-primary" />}
       </header>
+      <SectionPages className="flex-wrap border-b bg-surface px-2 py-1 lg:hidden" />
       <main
         ref={main}
         tabIndex={-1}

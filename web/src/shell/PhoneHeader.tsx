@@ -5,6 +5,7 @@ import { Link } from "react-router";
 import { Button } from "@/components/Button";
 import { Logo } from "./Logo";
 import { useT } from "./locales";
+import { NewMenu } from "./NewMenu";
 import { Sidebar } from "./Sidebar";
 
 /** Show the bar that replaces the sidebar on narrow screens, and opens it as a drawer. */
@@ -47,6 +48,7 @@ export function PhoneHeader({ onSearch }: { onSearch: () => void }) {
       <Button variant="ghost" aria-label={t("palette.open")} className="ml-auto size-10 px-0" onClick={onSearch}>
         <Search />
       </Button>
+      <NewMenu className="mr-2" />
     </div>
   );
 }

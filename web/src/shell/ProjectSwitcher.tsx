@@ -9,7 +9,7 @@ import { useStore } from "@/lib/store";
 import { useT } from "./locales";
 
 /** The pages that show one thing of one project. A group captures the list to which they belong. */
-const DETAIL_PAGES = /^(\/apps)\/.|^(\/tasks|\/gpus\/claims)\/(?!new$|queue$|templates$)./;
+const DETAIL_PAGES = /^(\/apps)\/.|^(\/tasks|\/gpus\/claims)\/(?!new$|queue$|schedules$|templates$)./;
 
 /** Select the project that lists show and that new things are created in. With only one project, show nothing. */
 export function ProjectSwitcher() {

@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { LogOut, Search } from "lucide-react";
-import { Link, NavLink } from "react-router";
-import { useCanOpen } from "@/access";
+import { Fragment } from "react";
+import { Link } from "react-router";
 import { useConnection } from "@/api/live";
 import { nodeQuery } from "@/api/queries";
 import { IconButton } from "@/components/Button";
@@ -9,9 +9,11 @@ import { StatusDot } from "@/components/StatusBadge";
 import { AccountMenu } from "./AccountMenu";
 import { Logo } from "./Logo";
 import { useT } from "./locales";
-import { NAVIGATION } from "./navigation";
+import { NewMenu } from "./NewMenu";
+import { useSections } from "./navigation";
 import { Preferences } from "./Preferences";
 import { ProjectSwitcher } from "./ProjectSwitcher";
+import { SectionPages } from "./SectionPages";
 import { signOut } from "./session";
 
 const CONNECTION_TONES = { connecting: "neutral", connected: "success", disconnected: "danger" } as const;
@@ -20,13 +22,16 @@ const CONNECTION_TONES = { connecting: "neutral", connected: "success", disconne
 export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavigate?: () => void }) {
   const t = useT();
   const node = useQuery(nodeQuery).data;
-  const canOpen = useCanOpen();
+  const sections = useSections();
   const state = useConnection();
   return (
     <div className="flex h-full flex-col gap-3 overflow-y-auto p-3">
-      <Link to="/" onClick={onNavigate} className="mt-1 flex h-8 w-fit shrink-0 items-center rounded-md px-1.5">
-        <Logo />
-      </Link>
+      <div className="mt-1 flex items-center justify-between">
+        <Link to="/" onClick={onNavigate} className="flex h-8 items-center rounded-md px-1.5">
+          <Logo />
+        </Link>
+        <NewMenu className="h-7 pr-2.5 pl-2 max-lg:hidden" />
+      </div>
       <ProjectSwitcher />
       <button
         type="button"
@@ -41,17 +46,19 @@ export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavi
         </kbd>
       </button>
       <nav aria-label={t("nav.label")} className="flex flex-1 flex-col gap-0.5">
-        {NAVIGATION.filter(({ to }) => canOpen(to)).map(({ name, to, icon: Icon }) => (
-          <NavLink
-            key={to}
-            to={to}
-            end={to === "/"}
-            onClick={onNavigate}
-            className="flex h-10 shrink-0 items-center gap-2.5 rounded-md px-2 font-medium text-muted hover:bg-subtle hover:text-fg aria-[current=page]:bg-accent-soft aria-[current=page]:text-accent lg:h-8"
-          >
-            <Icon className="size-4" />
-            {t(`nav.${name}`)}
-          </NavLink>
+        {sections.map(({ name, to, icon: Icon, isCurrent, pages }) => (
+          <Fragment key={name}>
+            <Link
+              to={to}
+              aria-current={isCurrent ? pages.length > 1 || "page" : undefined}
+              onClick={onNavigate}
+              className="flex h-10 shrink-0 items-center gap-2.5 rounded-md px-2 font-medium text-muted hover:bg-subtle hover:text-fg aria-[current]:bg-accent-soft aria-[current]:text-accent lg:h-8"
+            >
+              <Icon className="size-4" />
+              {t(`nav.${name}`)}
+            </Link>
+            {isCurrent && <SectionPages className="mb-1 ml-4 flex-col border-l pl-2 max-lg:hidden" />}
+          </Fragment>
         ))}
       </nav>
       <div className="px-2 text-xs">

@@ -1,6 +1,20 @@
-import { Ellipsis, GitBranch, Globe, Layers, Pencil, Play, Rocket, RotateCw, Square, Trash2 } from "lucide-react";
+import {
+  Code,
+  Ellipsis,
+  GitBranch,
+  Globe,
+  Layers,
+  Pencil,
+  Play,
+  Rocket,
+  RotateCw,
+  Square,
+  SquareTerminal,
+  Trash2,
+} from "lucide-react";
 import { useState } from "react";
-import { Can } from "@/access";
+import { NavLink } from "react-router";
+import { Can, useCanOpen } from "@/access";
 import {
   Button,
   DropdownMenu,
@@ -11,6 +25,7 @@ import {
   ProjectBadge,
   StatusBadge,
 } from "@/components";
+import { EnvironmentSwitcher } from "@/features/environments/EnvironmentSwitcher";
 import { formatCommit } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
 import { DetailsDialog } from "./DetailsDialog";
@@ -28,12 +43,18 @@ export function AppHeader({ app }: { app: App }) {
       title={app.title || app.name}
       badge={
         <>
+          {!isResource(app) && <EnvironmentSwitcher app={app.name} />}
           <StatusBadge status={app.status} />
           <ProjectBadge project={app.project} />
         </>
       }
       description={!isResource(app) && <Summary app={app} />}
-      actions={<Actions app={app} />}
+      actions={
+        <>
+          <Tools app={app} />
+          <Actions app={app} />
+        </>
+      }
     />
   );
 }
@@ -57,6 +78,26 @@ function Summary({ app }: { app: App }) {
           </span>
         ))}
     </div>
+  );
+}
+
+function Tools({ app }: { app: App }) {
+  const t = useT();
+  const canOpen = useCanOpen();
+  const link = (tool: "code" | "terminal", Icon: typeof Code) =>
+    canOpen(`/apps/${app.name}/${tool}`) && (
+      <Button asChild variant="ghost" className="px-2 aria-[current]:bg-accent-soft aria-[current]:text-accent">
+        <NavLink to={`/apps/${app.name}/${tool}`}>
+          <Icon />
+          {t(`tab.${tool}`)}
+        </NavLink>
+      </Button>
+    );
+  return (
+    <nav aria-label={t("tools")} className="flex gap-1 empty:hidden max-sm:order-last">
+      {!isResource(app) && link("code", Code)}
+      {link("terminal", SquareTerminal)}
+    </nav>
   );
 }
 

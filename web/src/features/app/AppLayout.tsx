@@ -1,6 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
 import { ChevronLeft } from "lucide-react";
-import { useEffect, useRef } from "react";
 import { Link, Outlet, useLocation, useMatch, useParams } from "react-router";
 import { ProjectScope, useCan } from "@/access";
 import { findPageAction } from "@/access/pages";
@@ -13,24 +12,7 @@ import { DeploymentBanner } from "./DeploymentBanner";
 import { isResource } from "./lifecycle";
 import { useT } from "./locales";
 import { type App, appQuery } from "./queries";
-
-const TABS = [
-  "deployments",
-  "logs",
-  "metrics",
-  "events",
-  "variables",
-  "environments",
-  "bindings",
-  "domains",
-  "firewall",
-  "volumes",
-  "revisions",
-  "orchestration",
-  "code",
-  "terminal",
-] as const;
-const SOURCE_TABS: readonly string[] = ["variables", "environments", "bindings", "revisions", "orchestration", "code"];
+import { SOURCE_TABS, TABS } from "./tabs";
 
 /** Show an application's header and tabs. The tabs get the application from `useApp`. */
 export default function AppLayout() {
@@ -95,22 +77,11 @@ function TabGuard({ app }: { app: App }) {
 function TabBar({ app }: { app: App }) {
   const { name } = app;
   const t = useT();
-  const bar = useRef<HTMLElement>(null);
-  const { pathname } = useLocation();
-  useEffect(() => {
-    const element = bar.current;
-    if (!element || !pathname) return;
-    // The observer also reports the initial size. Only the bar scrolls, so that a resize never moves the page.
-    const observer = new ResizeObserver(() => {
-      const tab = element.querySelector<HTMLElement>("[aria-current]");
-      if (tab) element.scrollLeft = tab.offsetLeft + (tab.offsetWidth - element.clientWidth) / 2;
-    });
-    observer.observe(element);
-    return () => observer.disconnect();
-  }, [pathname]);
+  // The editor of the graph belongs to the overview.
+  const isEditing = useMatch("/apps/:app/orchestration") !== null;
   return (
-    <NavTabs ref={bar} label={t("sections")} className="relative -mt-2">
-      <NavTab end to={`/apps/${name}`}>
+    <NavTabs label={t("sections")} className="-mt-2">
+      <NavTab end={!isEditing} to={`/apps/${name}`}>
         {t("tab.overview")}
       </NavTab>
       {TABS.filter((tab) => !(isResource(app) && SOURCE_TABS.includes(tab))).map((tab) => (

@@ -26,7 +26,7 @@ import { refreshApp, useApp } from "./queries";
 const STATE_TONES = { ready: "success", waiting: "info", failed: "danger" } as const;
 
 /** List, add and remove an application's domains. */
-export default function DomainsTab() {
+export function DomainsCard() {
   const t = useT();
   const app = useApp();
   const query = useQuery({

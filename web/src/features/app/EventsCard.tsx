@@ -23,7 +23,7 @@ import { useT } from "./locales";
 import { useApp } from "./queries";
 
 /** List and search an application's events, newest first. */
-export default function EventsTab() {
+export function EventsCard() {
   const t = useT();
   const app = useApp();
   const [typed, setTyped] = useQueryParam("search");

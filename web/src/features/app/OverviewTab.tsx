@@ -15,13 +15,12 @@ import {
 } from "@/components";
 import { ComponentGraph, formatStackName } from "@/components/graph";
 import { MissingBackups } from "@/features/backups/MissingBackups";
-import { PushCard } from "@/features/push/PushCard";
 import { formatCommit } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
-import { AutoscalingCard } from "./AutoscalingCard";
 import { ComponentTable } from "./ComponentTable";
+import { EditComponentsButton } from "./EditComponentsButton";
 import { InstanceTable } from "./InstanceTable";
-import { isResource, listProviders } from "./lifecycle";
+import { listProviders } from "./lifecycle";
 import { useT } from "./locales";
 import { type App, useApp } from "./queries";
 
@@ -43,7 +42,7 @@ export default function OverviewTab() {
       <MissingBackups app={app.name} version={`${app.revision} ${app.status}`} />
       <div className="grid gap-4 xl:grid-cols-[minmax(0,1fr)_22rem]">
         <Card className="flex flex-col overflow-hidden">
-          <CardHeader title={t("overview.graph")} />
+          <CardHeader title={t("overview.graph")} actions={<EditComponentsButton app={app} component={selected} />} />
           {nodes.length > 0 ? (
             <ComponentGraph
               nodes={nodes}
@@ -65,8 +64,6 @@ export default function OverviewTab() {
       </div>
       {nodes.length > 0 && <ComponentTable app={app} selected={selected} onShowAll={() => setChosen("")} />}
       {nodes.length > 0 && <InstanceTable app={app} selected={selected} />}
-      {!!app.revision && !isResource(app) && <AutoscalingCard app={app} />}
-      {!isResource(app) && <PushCard key={app.name} app={app.name} />}
       {app.warnings.length > 0 && (
         <Alert tone="warning" title={t("overview.warnings")}>
           {app.warnings.map(({ message, file, line }, index) => (
@@ -110,7 +107,7 @@ function Details({ app }: { app: App }) {
     { label: t("overview.commit"), value: app.commit ? link("code", formatCommit(app.commit)) : "—" },
     {
       label: t("overview.revision"),
-      value: app.revision ? link(`revisions?revision=${app.revision}`, `r${app.revision}`) : "—",
+      value: app.revision ? link(`deployments?revision=${app.revision}`, `r${app.revision}`) : "—",
     },
     { label: t("overview.lastDeployed"), value: <RelativeTime time={app.last_deployed_at} /> },
     { label: t("overview.created"), value: <RelativeTime time={app.created_at} /> },

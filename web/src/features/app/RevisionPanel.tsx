@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { FileDiff, GitCommitHorizontal, Undo2 } from "lucide-react";
 import { useState } from "react";
-import { Link } from "react-router";
+import { Link, useNavigate, useSearchParams } from "react-router";
 import { Can } from "@/access";
 import { api, type Schemas, unwrap, withQuery } from "@/api/client";
 import {
@@ -15,6 +15,7 @@ import {
   QueryState,
   RelativeTime,
   Select,
+  SidePanel,
   toast,
 } from "@/components";
 import { formatCommit } from "@/lib/format";
@@ -26,38 +27,46 @@ import { RevisionChanges } from "./RevisionChanges";
 
 type Revision = Pick<Schemas["RevisionView"], "number" | "commit" | "created_at" | "runs" | "has_run">;
 
-/** List an application's revisions, compare two, and roll back. */
-export default function RevisionsTab() {
+/** List an application's revisions, compare two, and roll back. `?revision=N` selects one, or else the latest. */
+export function RevisionPanel() {
   const t = useT();
   const app = useApp();
   const query = useQuery({
     queryKey: ["app", app.name, "revisions"],
     queryFn: () => unwrap(api.GET("/api/v1/apps/{app}/revisions", { params: { path: { app: app.name } } })),
   });
-  const [chosen] = useQueryParam("revision");
+  const [params, setParams] = useSearchParams();
+  const chosen = params.get("revision");
+  const close = () =>
+    setParams(
+      [...params].filter(([name]) => name !== "revision" && name !== "since"),
+      { replace: true },
+    );
   return (
-    <QueryState query={query}>
-      {({ revisions }) => {
-        const selected = revisions.find(({ number }) => number === Number(chosen)) ?? revisions[0];
-        if (!selected) {
+    <SidePanel title={t("revisions.title")} onClose={close}>
+      <QueryState query={query}>
+        {({ revisions }) => {
+          const selected = revisions.find(({ number }) => number === Number(chosen)) ?? revisions[0];
+          if (!selected) {
+            return (
+              <Card>
+                <EmptyState
+                  icon={GitCommitHorizontal}
+                  title={t("revisions.empty")}
+                  description={t("revisions.emptyHint")}
+                />
+              </Card>
+            );
+          }
           return (
-            <Card>
-              <EmptyState
-                icon={GitCommitHorizontal}
-                title={t("revisions.empty")}
-                description={t("revisions.emptyHint")}
-              />
-            </Card>
+            <div className="flex flex-col gap-4">
+              <RevisionList revisions={revisions} selected={selected} />
+              <Comparison app={app} revisions={revisions} selected={selected} />
+            </div>
           );
-        }
-        return (
-          <div className="grid items-start gap-4 lg:grid-cols-[20rem_minmax(0,1fr)]">
-            <RevisionList revisions={revisions} selected={selected} />
-            <Comparison app={app} revisions={revisions} selected={selected} />
-          </div>
-        );
-      }}
-    </QueryState>
+        }}
+      </QueryState>
+    </SidePanel>
   );
 }
 
@@ -65,8 +74,7 @@ function RevisionList({ revisions, selected }: { revisions: readonly Revision[];
   const t = useT();
   return (
     <Card className="overflow-hidden">
-      <CardHeader title={t("revisions.title")} />
-      <ul aria-label={t("revisions.title")} className="max-h-60 divide-y overflow-y-auto lg:max-h-[65dvh]">
+      <ul aria-label={t("revisions.title")} className="max-h-60 divide-y overflow-y-auto">
         {revisions.map((revision) => (
           <li key={revision.number}>
             <Link
@@ -159,6 +167,7 @@ function Comparison({ app, revisions, selected }: { app: App; revisions: readonl
 
 function RollbackDialog({ app, target, onClose }: { app: App; target: Revision; onClose: () => void }) {
   const t = useT();
+  const navigate = useNavigate();
   const { number } = target;
   const [runJobs, setRunJobs] = useState(false);
   async function rollBack() {
@@ -166,6 +175,7 @@ function RollbackDialog({ app, target, onClose }: { app: App; target: Revision; 
     await api.POST("/api/v1/apps/{app}/rollback", { params: { path: { app: app.name } }, body });
     toast.info(t("revisions.rollingBack", { number }));
     refreshApp(app.name);
+    await navigate(`/apps/${app.name}/deployments`, { replace: true });
   }
   return (
     <ConfirmDialog

@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { HardDrive, Trash2 } from "lucide-react";
 import { useState } from "react";
+import { Link } from "react-router";
 import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import {
@@ -11,7 +12,7 @@ import {
   ConfirmDialog,
   EmptyState,
   IconButton,
-  Page,
+  PageLink,
   QueryState,
   Table,
   Td,
@@ -19,39 +20,38 @@ import {
 } from "@/components";
 import { formatBytes } from "@/lib/format";
 import { useT } from "./locales";
-import { refreshApp, useApp } from "./queries";
-import { SavedFilesCard } from "./SavedFiles";
+import { refreshApp } from "./queries";
 
 type Volume = Schemas["VolumeView"];
 
 const STATE_TONES = { "in-use": "success", idle: "neutral", orphaned: "warning" } as const;
 
-/** List an application's volumes and saved files, and delete those that are not in use. */
-export default function VolumesTab() {
-  const app = useApp();
-  return (
-    <Page>
-      <VolumesCard />
-      <SavedFilesCard app={app.name} />
-    </Page>
-  );
-}
-
-function VolumesCard() {
+/** List all volumes, or those of `app`, and delete those that are not in use. */
+export function VolumesCard({ app }: { app?: string }) {
   const t = useT();
-  const app = useApp();
   const query = useQuery({
-    queryKey: ["app", app.name, "volumes"],
-    queryFn: () => unwrap(api.GET("/api/v1/volumes", { params: { query: { app: app.name } } })),
+    queryKey: app ? ["app", app, "volumes"] : ["apps", "volumes"],
+    queryFn: () => unwrap(api.GET("/api/v1/volumes", { params: { query: { app } } })),
   });
   const [deleting, setDeleting] = useState<Volume>();
   return (
     <Card>
-      <CardHeader title={t("volumes.title")} description={t("volumes.description")} />
+      {app && <CardHeader title={t("volumes.title")} description={t("volumes.description")} />}
       <QueryState query={query}>
         {({ volumes }) =>
           volumes.length === 0 ? (
-            <EmptyState icon={HardDrive} title={t("volumes.empty")} description={t("volumes.emptyHint")} />
+            <EmptyState
+              icon={HardDrive}
+              title={t("volumes.empty")}
+              action={
+                app ? (
+                  <PageLink to={`/apps/${app}/code`}>{t("volumes.emptyAction")}</PageLink>
+                ) : (
+                  <PageLink to="/apps">{t("volumes.chooseApp")}</PageLink>
+                )
+              }
+              description={t("volumes.emptyHint")}
+            />
           ) : (
             <Table stacked label={t("volumes.title")}>
               <thead>
@@ -67,7 +67,15 @@ function VolumesCard() {
               <tbody className="whitespace-nowrap">
                 {volumes.map((volume) => (
                   <tr key={`${volume.provider_id}/${volume.name}`}>
-                    <Td className="font-mono text-xs font-medium">{volume.name}</Td>
+                    <Td className="font-mono text-xs font-medium">
+                      {app || volume.state === "orphaned" ? (
+                        volume.name
+                      ) : (
+                        <Link to={`/apps/${volume.app}/data`} className="link">
+                          {volume.name}
+                        </Link>
+                      )}
+                    </Td>
                     <Td>{volume.component}</Td>
                     <Td>{volume.provider_id}</Td>
                     <Td>{volume.size_bytes === null ? "—" : formatBytes(volume.size_bytes)}</Td>

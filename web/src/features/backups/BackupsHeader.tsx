@@ -1,7 +1,7 @@
 import { NavTab, NavTabs, PageHeader } from "@/components";
 import { useT } from "./locales";
 
-/** Show the title and the tabs that the backups, their schedules and their targets share. */
+/** Show the title and the tabs that the backups and their targets share. */
 export function BackupsHeader() {
   const t = useT();
   return (
@@ -11,7 +11,6 @@ export function BackupsHeader() {
         <NavTab end to="/backups">
           {t("title")}
         </NavTab>
-        <NavTab to="/backups/schedules">{t("schedules.title")}</NavTab>
         <NavTab to="/backups/targets">{t("targets.title")}</NavTab>
       </NavTabs>
     </>

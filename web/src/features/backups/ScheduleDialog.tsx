@@ -8,16 +8,17 @@ import type { Schedule } from "./queries";
 import { buildRecurrenceForm, buildScheduleCommand, RecurrenceFields, toRecurrence } from "./RecurrenceFields";
 
 interface ScheduleDialogProps {
-  /** The schedule to edit. Without it, the dialog asks for an application or a resource. */
+  /** The schedule to edit. Without it or `owner`, the dialog asks for an application or a resource. */
   schedule: Schedule | undefined;
+  owner?: string;
   all: readonly Schedule[];
   onClose: () => void;
 }
 
 /** Ask when and where an application or a resource is backed up, and which backups are kept. */
-export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) {
+export function ScheduleDialog({ schedule, owner, all, onClose }: ScheduleDialogProps) {
   const t = useT();
-  const [app, setApp] = useState(schedule?.app ?? "");
+  const [app, setApp] = useState(schedule?.app ?? owner ?? "");
   const [form, setForm] = useState(() => buildForm(schedule));
   const change = (changes: Partial<typeof form>) => setForm({ ...form, ...changes });
   const { target, verifyDays } = form;
@@ -42,7 +43,7 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
       ]}
       onConfirm={save}
     >
-      {!schedule && (
+      {!schedule && !owner && (
         <DataOwnerField
           action="backup.manage"
           value={app}

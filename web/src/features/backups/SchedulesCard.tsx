@@ -9,7 +9,6 @@ import {
   CardHeader,
   EmptyState,
   IconButton,
-  Page,
   ProjectBadge,
   QueryState,
   RelativeTime,
@@ -17,62 +16,63 @@ import {
   Td,
   Th,
 } from "@/components";
-import { BackupsHeader } from "./BackupsHeader";
 import { useT } from "./locales";
 import { type Schedule, schedulesQuery } from "./queries";
 import { RETENTION_RULES } from "./RecurrenceFields";
 import { ScheduleDialog } from "./ScheduleDialog";
 
-/** List the backup schedules. */
-export default function SchedulesPage() {
+/** List the backup schedules, or the one of `app`. */
+export function SchedulesCard({ app }: { app?: string }) {
   const t = useT();
-  const query = useQuery(schedulesQuery);
+  const query = useQuery({ ...schedulesQuery, select: (all) => all.filter((each) => !app || each.app === app) });
   const [edited, setEdited] = useState<{ schedule?: Schedule }>();
-  const addButton = (
+  const addButton = !(app && query.data?.length) && (
     <Can action="backup.manage">
-      <Button variant="primary" disabled={!query.data} onClick={() => setEdited({})}>
+      <Button size="sm" disabled={!query.data} onClick={() => setEdited({})}>
         <Plus />
         {t("schedules.add")}
       </Button>
     </Can>
   );
   return (
-    <Page>
-      <BackupsHeader />
-      <Card>
-        <CardHeader title={t("schedules.title")} description={t("schedules.description")} actions={addButton} />
-        <QueryState query={query}>
-          {(schedules) =>
-            schedules.length ? (
-              <Table stacked label={t("schedules.title")}>
-                <thead>
-                  <tr>
-                    <Th>{t("owner")}</Th>
-                    <Th>{t("schedules.when")}</Th>
-                    <Th>{t("schedules.next")}</Th>
-                    <Th>{t("target")}</Th>
-                    <Th>{t("schedules.retention")}</Th>
-                    <Th className="w-12">
-                      <span className="sr-only">{t("actions")}</span>
-                    </Th>
-                  </tr>
-                </thead>
-                <tbody>
-                  {schedules.map((schedule) => (
-                    <ScheduleRow key={schedule.app} schedule={schedule} onEdit={() => setEdited({ schedule })} />
-                  ))}
-                </tbody>
-              </Table>
-            ) : (
-              <EmptyState icon={CalendarClock} title={t("schedules.empty")} />
-            )
-          }
-        </QueryState>
-      </Card>
+    <Card>
+      <CardHeader title={t("schedules.title")} description={t("schedules.description")} actions={addButton} />
+      <QueryState query={query}>
+        {(schedules) =>
+          schedules.length ? (
+            <Table stacked label={t("schedules.title")}>
+              <thead>
+                <tr>
+                  <Th>{t("owner")}</Th>
+                  <Th>{t("schedules.when")}</Th>
+                  <Th>{t("schedules.next")}</Th>
+                  <Th>{t("target")}</Th>
+                  <Th>{t("schedules.retention")}</Th>
+                  <Th className="w-12">
+                    <span className="sr-only">{t("actions")}</span>
+                  </Th>
+                </tr>
+              </thead>
+              <tbody>
+                {schedules.map((schedule) => (
+                  <ScheduleRow key={schedule.app} schedule={schedule} onEdit={() => setEdited({ schedule })} />
+                ))}
+              </tbody>
+            </Table>
+          ) : (
+            <EmptyState icon={CalendarClock} title={t("schedules.empty")} />
+          )
+        }
+      </QueryState>
       {edited && (
-        <ScheduleDialog schedule={edited.schedule} all={query.data ?? []} onClose={() => setEdited(undefined)} />
+        <ScheduleDialog
+          owner={app}
+          schedule={edited.schedule}
+          all={query.data ?? []}
+          onClose={() => setEdited(undefined)}
+        />
       )}
-    </Page>
+    </Card>
   );
 }
 

@@ -1,12 +1,14 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { Rocket } from "lucide-react";
+import { Rocket, Undo2 } from "lucide-react";
 import { Link, useNavigate, useParams, useSearchParams } from "react-router";
-import { api, unwrap } from "@/api/client";
+import { api, unwrap, withQuery } from "@/api/client";
 import {
+  Anchor,
   Button,
   Card,
   CardHeader,
   EmptyState,
+  Page,
   QueryState,
   RelativeTime,
   Select,
@@ -16,19 +18,40 @@ import {
   Th,
   useStatusLabel,
 } from "@/components";
+import { EventsCard } from "@/features/app/EventsCard";
+import { isResource } from "@/features/app/lifecycle";
+import { useApp } from "@/features/app/queries";
+import { RevisionPanel } from "@/features/app/RevisionPanel";
+import { RolloutsCard } from "@/features/rollouts/RolloutCards";
 import { formatCommit } from "@/lib/format";
+import { useQueryParam } from "@/lib/hooks";
 import { Duration } from "./Duration";
 import { getDeploymentPath } from "./follow";
 import { useT } from "./locales";
 import { en } from "./locales/en";
 import type { Deployment } from "./queries";
 
-const PAGE_SIZE = 25;
+const PAGE_SIZE = 10;
 const STATUSES = ["running", "succeeded", "failed", "rolled-back", "cancelled"] as const;
 const CAUSES = Object.keys(en.causes) as Deployment["cause"][];
 
-/** List an application's deployments, newest first. */
+/** Show what has changed in an application: its rollouts, its deployments with their revisions, and its events. */
 export default function DeploymentsTab() {
+  const app = useApp();
+  const [revision] = useQueryParam("revision");
+  return (
+    <Page>
+      {!isResource(app) && <RolloutsCard app={app} />}
+      <HistoryCard hasRevisions={!isResource(app)} />
+      <Anchor id="events">
+        <EventsCard />
+      </Anchor>
+      {revision && !isResource(app) && <RevisionPanel />}
+    </Page>
+  );
+}
+
+function HistoryCard({ hasRevisions }: { hasRevisions: boolean }) {
   const t = useT();
   const statusLabel = useStatusLabel();
   const { app = "" } = useParams();
@@ -82,6 +105,14 @@ export default function DeploymentsTab() {
           </option>
         ))}
       </Select>
+      {hasRevisions && (
+        <Button asChild>
+          <Link to="?revision=latest">
+            <Undo2 />
+            {t("history.revisions")}
+          </Link>
+        </Button>
+      )}
     </>
   );
   return (
@@ -153,7 +184,7 @@ function HistoryTable({ deployments }: { deployments: readonly Deployment[] }) {
               <StatusBadge kind="deployment" status={each.status} />
             </Td>
             <Td className="max-sm:hidden">
-              {each.revision ? `r${each.revision}` : "—"}
+              {each.revision ? <RevisionLink number={each.revision} /> : "—"}
               <code className="ml-2 text-xs text-muted">{formatCommit(each.progress?.commit ?? "")}</code>
             </Td>
             <Td className="max-w-0 truncate text-muted max-lg:hidden" title={each.failure?.message}>
@@ -171,5 +202,15 @@ function HistoryTable({ deployments }: { deployments: readonly Deployment[] }) {
         ))}
       </tbody>
     </Table>
+  );
+}
+
+function RevisionLink({ number }: { number: number }) {
+  const [params] = useSearchParams();
+  if (isResource(useApp())) return `r${number}`;
+  return (
+    <Link className="link" to={withQuery("", { ...Object.fromEntries(params), revision: number })}>
+      r{number}
+    </Link>
   );
 }

@@ -3,7 +3,7 @@ import { ArrowUpToLine, Clock, GitPullRequest, Plus, Settings, Trash2 } from "lu
 import { type ReactNode, useState } from "react";
 import { Link } from "react-router";
 import { Can } from "@/access";
-import { api, type Schemas, unwrap } from "@/api/client";
+import type { Schemas } from "@/api/client";
 import {
   Button,
   Card,
@@ -23,15 +23,12 @@ import { formatCommit } from "@/lib/format";
 import { CreateEnvironmentDialog, type Environment, PromoteDialog } from "./EnvironmentDialogs";
 import { useT } from "./locales";
 import { CreatePreviewDialog, ExtendPreviewDialog, PolicyDialog, RemovePreviewDialog } from "./PreviewDialogs";
+import { environmentsQuery } from "./queries";
 
 /** List an application's environments and previews, create them, and promote between them. */
 export default function EnvironmentsTab() {
   const { name: app } = useApp();
-  const query = useQuery({
-    // Under "apps", because a change of any of the environments affects it.
-    queryKey: ["apps", "environments", app],
-    queryFn: () => unwrap(api.GET("/api/v1/apps/{app}/environments", { params: { path: { app } } })),
-  });
+  const query = useQuery(environmentsQuery(app));
   return <QueryState query={query}>{(list) => <EnvironmentCards {...list} />}</QueryState>;
 }
 

@@ -28,7 +28,7 @@ const TONES = { enforced: "success", pending: "info", failed: "danger", inactive
 const STATE_INTERVAL_MS = 5000;
 
 /** List, add and remove an application's firewall rules. */
-export default function FirewallTab() {
+export function FirewallCard() {
   const t = useT();
   const app = useApp();
   const query = useQuery({

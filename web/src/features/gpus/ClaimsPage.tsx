@@ -13,6 +13,7 @@ import {
   IconButton,
   InlineCode,
   Page,
+  PageHeader,
   ProjectBadge,
   QueryState,
   RelativeTime,
@@ -24,8 +25,8 @@ import { formatGrants, Limits } from "@/features/tasks/TaskParts";
 import { describeProgram } from "@/features/tasks/tasks";
 import { useQueryParam } from "@/lib/hooks";
 import { ClaimActionDialog, getClaimName, type PendingAction, PhaseBadge } from "./ClaimParts";
-import { GpusHeader, NewClaimButton } from "./GpusHeader";
 import { useT } from "./locales";
+import { NewClaimButton } from "./NewClaimButton";
 import { type Claim, claimsQuery } from "./queries";
 
 const ROWS = 50;
@@ -45,7 +46,11 @@ export default function ClaimsPage() {
   );
   return (
     <Page>
-      <GpusHeader />
+      <PageHeader
+        title={t("claims.title")}
+        description={t("claims.description")}
+        actions={<NewClaimButton variant="primary" />}
+      />
       <Card>
         <CardHeader title={t("claims.title")} actions={actions} />
         <QueryState query={query}>

@@ -13,6 +13,8 @@ import {
   LoadingState,
   Meter,
   Page,
+  PageHeader,
+  PageLink,
   QueryState,
   StatGrid,
   StatTile,
@@ -23,8 +25,8 @@ import {
 } from "@/components";
 import { getWorkloadPath } from "@/features/tasks/tasks";
 import { formatBytes, formatNumber, formatPercent } from "@/lib/format";
-import { GpusHeader } from "./GpusHeader";
 import { useT } from "./locales";
+import { NewClaimButton } from "./NewClaimButton";
 import { devicesQuery } from "./queries";
 
 type DeviceStatus = Schemas["DeviceStatus"];
@@ -35,7 +37,7 @@ export default function DevicesPage() {
   const query = useQuery(devicesQuery);
   return (
     <Page>
-      <GpusHeader />
+      <PageHeader title={t("title")} description={t("description")} actions={<NewClaimButton variant="primary" />} />
       <QueryState query={query} loading={<LoadingState className="p-0" />}>
         {({ devices, counted }) =>
           devices.length || counted.length ? (
@@ -56,6 +58,7 @@ export default function DevicesPage() {
               <EmptyState
                 icon={Gpu}
                 title={t("devices.empty")}
+                action={<PageLink to="/providers">{t("devices.emptyAction")}</PageLink>}
                 description={<InlineCode text={t("devices.emptyHint")} />}
               />
             </Card>

@@ -8,7 +8,6 @@ import {
   CopyCliCommand,
   Meter,
   Page,
-  PageHeader,
   QueryState,
   Skeleton,
   StatGrid,
@@ -18,6 +17,7 @@ import { formatValue, RangeControl, TimeSeriesChart, useUsageRange } from "@/com
 import { formatPercent } from "@/lib/format";
 import { useGauges } from "./gauges";
 import { DisksCard, InterfacesCard, NodeCard, SystemCard } from "./HardwareCards";
+import { HostHeader } from "./HostHeader";
 import { useT } from "./locales";
 import { historyQuery, hostQuery, usageQuery } from "./queries";
 
@@ -33,11 +33,7 @@ export default function HostPage() {
   const hardware = useQuery(hostQuery);
   return (
     <Page>
-      <PageHeader
-        title={t("title")}
-        description={t("description")}
-        actions={<CopyCliCommand args={["node", "top"]} />}
-      />
+      <HostHeader description={t("description")} actions={<CopyCliCommand args={["node", "top"]} />} />
       <QueryState query={usage} loading={<Skeleton className="h-32" />}>
         {(current) => <UsageTiles usage={current} />}
       </QueryState>

@@ -1,19 +1,10 @@
 import { ScrollText } from "lucide-react";
-import {
-  Checkbox,
-  CopyCliCommand,
-  EmptyState,
-  Page,
-  PageHeader,
-  Problem,
-  Select,
-  Spinner,
-  StatusDot,
-} from "@/components";
+import { Checkbox, CopyCliCommand, EmptyState, Page, Problem, Select, Spinner, StatusDot } from "@/components";
 import { LogViewer, STREAM_TONES } from "@/components/logs";
 import { useT as useLogsT } from "@/features/logs/locales";
 import { useQueryParam } from "@/lib/hooks";
 import { LEVELS } from "./entries";
+import { HostHeader } from "./HostHeader";
 import { useT } from "./locales";
 import { useNodeLog } from "./useNodeLog";
 
@@ -30,8 +21,7 @@ export default function NodeLogPage() {
   const command = ["node", "logs", "--follow", ...(level === "debug" ? [] : ["--level", level])];
   return (
     <Page>
-      <PageHeader
-        title={t("log.title")}
+      <HostHeader
         description={t("log.description")}
         actions={<CopyCliCommand args={requests ? [...command, "--requests"] : command} />}
       />

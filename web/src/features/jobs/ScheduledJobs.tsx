@@ -11,7 +11,7 @@ import {
   EmptyState,
   IconButton,
   InlineCode,
-  Page,
+  PageLink,
   ProjectBadge,
   QueryState,
   RelativeTime,
@@ -21,7 +21,6 @@ import {
   toast,
 } from "@/components";
 import { TaskBadge } from "@/features/tasks/TaskParts";
-import { TasksHeader } from "@/features/tasks/TasksHeader";
 import { TaskTable } from "@/features/tasks/TaskTable";
 import { useLanguage } from "@/i18n";
 import { quoteArgument } from "@/lib/cli";
@@ -30,15 +29,14 @@ import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
 import { formatJobName, type Job, jobsQuery, runsQuery } from "./queries";
 
-/** List the scheduled jobs, and the runs of the selected one. */
-export default function JobsPage() {
+/** List all scheduled jobs or those of `app`, and the runs of the selected one. */
+export function ScheduledJobs({ app }: { app?: string }) {
   const t = useT();
-  const query = useQuery(jobsQuery);
+  const query = useQuery(jobsQuery(app));
   const [selectedName, select] = useQueryParam("job");
   const selected = query.data?.find((job) => formatJobName(job) === selectedName);
   return (
-    <Page>
-      <TasksHeader />
+    <>
       <Card>
         <CardHeader
           title={t("title")}
@@ -67,13 +65,24 @@ export default function JobsPage() {
                 </tbody>
               </Table>
             ) : (
-              <EmptyState icon={CalendarClock} title={t("empty")} description={<InlineCode text={t("emptyHint")} />} />
+              <EmptyState
+                icon={CalendarClock}
+                title={t("empty")}
+                action={
+                  app ? (
+                    <PageLink to={`/apps/${app}/code`}>{t("emptyAction")}</PageLink>
+                  ) : (
+                    <PageLink to="/apps">{t("chooseApp")}</PageLink>
+                  )
+                }
+                description={<InlineCode text={t("emptyHint")} />}
+              />
             )
           }
         </QueryState>
       </Card>
       {selected && <RunsCard job={selected} />}
-    </Page>
+    </>
   );
 }
 
@@ -85,7 +94,7 @@ function JobRow({ job, onSelect }: { job: Job; onSelect: () => void }) {
   return (
     <tr data-job={formatJobName(job)}>
       <Td>
-        <Link to={`/apps/${job.app}`} className="font-medium hover:underline">
+        <Link to={`/apps/${job.app}/jobs`} className="font-medium hover:underline">
           {formatJobName(job)}
         </Link>
         <ProjectBadge project={job.project} className="ml-2 align-middle" />

@@ -3,11 +3,13 @@ import { api, type Schemas, unwrap } from "@/api/client";
 
 export type Job = Schemas["JobView"];
 
-/** All scheduled jobs. They change with applications and with tasks, which both invalidate the key `jobs`. */
-export const jobsQuery = queryOptions({
-  queryKey: ["jobs", "list"],
-  queryFn: async () => (await unwrap(api.GET("/api/v1/jobs"))).jobs,
-});
+/** Return the query for scheduled jobs. They change with applications and with tasks, which both invalidate `jobs`. */
+export function jobsQuery(app?: string) {
+  return queryOptions({
+    queryKey: ["jobs", "list", app],
+    queryFn: async () => (await unwrap(api.GET("/api/v1/jobs", { params: { query: { app } } }))).jobs,
+  });
+}
 
 /** Return the query for the runs of a job, newest first. */
 export function runsQuery({ app, name }: Job) {

@@ -4,6 +4,7 @@ import { useState } from "react";
 import { toProblem } from "@/api/errors";
 import { Button, Dialog, Field, Input, Problem, Select } from "@/components";
 import { COMPONENT_KINDS, useKindLabel } from "@/components/graph";
+import { useT as useRolloutT } from "@/features/rollouts/locales";
 import type { ApplyChanges, Component, Draft } from "./changes";
 import { FIELDS, type FieldName, findEvidence, formatLocation, isOverride, isSecret } from "./fields";
 import { useT } from "./locales";
@@ -21,6 +22,7 @@ interface EditDialogProps {
 /** Edit a component's fields and variables. Each value that differs becomes an override; an empty one removes it. */
 export function EditDialog({ draft, component, apply, onClose }: EditDialogProps) {
   const t = useT();
+  const rolloutT = useRolloutT();
   const getKindLabel = useKindLabel();
   const { name } = component;
   const [edits, setEdits] = useState<Record<string, string>>({});
@@ -128,8 +130,24 @@ export function EditDialog({ draft, component, apply, onClose }: EditDialogProps
         <Field {...describe("memory", t("field.memory"), t("hint.memory"))} className="sm:col-span-2">
           <Input {...bind("memory")} pattern=".*[A-Za-z]" title={t("hint.memory")} required={!isOverridden("memory")} />
         </Field>
-        <Field {...describe("placement.provider", t("field.provider"), t("hint.provider"))} className="col-span-full">
+        <Field
+          {...describe("placement.provider", t("field.provider"), t("hint.provider"))}
+          className="col-span-2 sm:col-span-4"
+        >
           {input("placement.provider")}
+        </Field>
+        <Field {...describe("rollout.strategy", rolloutT("strategy"))} className="col-span-2">
+          <Select {...bind("rollout.strategy")}>
+            {resetOption("rollout.strategy")}
+            {/* A/B needs a header or a cookie, which only iarnet.yaml and `--set` can name. */}
+            {(["rolling", "canary", "blue-green", "ab"] as const)
+              .filter((each) => each !== "ab" || each === current["rollout.strategy"])
+              .map((each) => (
+                <option key={each} value={each}>
+                  {rolloutT(`strategies.${each}`)}
+                </option>
+              ))}
+          </Select>
         </Field>
       </div>
       <fieldset className="flex min-w-0 flex-col gap-2">

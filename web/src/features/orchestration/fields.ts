@@ -13,6 +13,7 @@ export const FIELDS = {
   cpu: { fact: "resources", read: (c) => String(c.resources.cpu_millis / 1000) },
   memory: { fact: "resources", read: (c) => `${Math.ceil(c.resources.memory_bytes / 2 ** 20)}Mi` },
   "placement.provider": { fact: "placement", read: (c) => c.placement?.providers.join(",") ?? "" },
+  "rollout.strategy": { fact: "rollout", read: (c) => c.rollout?.strategy ?? "rolling" },
 } satisfies Record<string, { fact: string; read: (component: Component) => string }>;
 
 export type FieldName = keyof typeof FIELDS;

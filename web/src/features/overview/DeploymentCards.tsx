@@ -2,7 +2,17 @@ import { useQuery } from "@tanstack/react-query";
 import { CircleCheck, Rocket } from "lucide-react";
 import { Link } from "react-router";
 import type { Schemas } from "@/api/client";
-import { Card, CardHeader, EmptyState, InlineCode, Meter, QueryState, RelativeTime, StatusBadge } from "@/components";
+import {
+  Card,
+  CardHeader,
+  EmptyState,
+  InlineCode,
+  Meter,
+  PageLink,
+  QueryState,
+  RelativeTime,
+  StatusBadge,
+} from "@/components";
 import { useT as useDeploymentsT } from "@/features/deployments/locales";
 import { formatCommit, formatDuration } from "@/lib/format";
 import { useNow } from "@/lib/hooks";
@@ -29,7 +39,14 @@ export function DeploymentsCard() {
           const others = latest.filter(({ id }) => !running.some((each) => each.id === id));
           const shown = [...running, ...others].slice(0, Math.max(ROWS, running.length));
           if (shown.length === 0)
-            return <EmptyState icon={Rocket} title={t("deployments.empty")} description={t("deployments.emptyHint")} />;
+            return (
+              <EmptyState
+                icon={Rocket}
+                title={t("deployments.empty")}
+                action={<PageLink to="/apps">{t("deployments.emptyAction")}</PageLink>}
+                description={t("deployments.emptyHint")}
+              />
+            );
           return (
             <ul className="divide-y">
               {shown.map((each) => (

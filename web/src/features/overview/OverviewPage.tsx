@@ -4,6 +4,7 @@ import { Link } from "react-router";
 import { Can } from "@/access";
 import { Button, Card, EmptyState, Page, PageHeader, TemporalLink } from "@/components";
 import { HostCard } from "@/features/host/HostCard";
+import { OpenRolloutsCard } from "@/features/rollouts/RolloutCards";
 import { RecentTasksCard } from "@/features/tasks/RecentTasksCard";
 import { CapacityCard } from "./CapacityCard";
 import { DeploymentsCard, FailuresCard } from "./DeploymentCards";
@@ -30,16 +31,7 @@ export default function OverviewPage() {
   );
   return (
     <Page>
-      <PageHeader
-        title={t("title")}
-        description={t("description")}
-        actions={
-          <>
-            <TemporalLink />
-            {!isEmpty && importButton}
-          </>
-        }
-      />
+      <PageHeader title={t("title")} description={t("description")} actions={<TemporalLink />} />
       {isEmpty && (
         <Card>
           <EmptyState
@@ -51,6 +43,7 @@ export default function OverviewPage() {
         </Card>
       )}
       <Tiles />
+      <OpenRolloutsCard />
       <HostCard />
       <div className="grid gap-4 xl:grid-cols-5 xl:*:odd:col-span-3 xl:*:even:col-span-2">
         <CapacityCard />

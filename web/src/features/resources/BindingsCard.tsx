@@ -10,6 +10,7 @@ import {
   EmptyState,
   IconButton,
   InlineCode,
+  PageLink,
   QueryState,
   StatusBadge,
   Table,
@@ -64,7 +65,14 @@ export function BindingsCard({ owner }: { owner: BindingOwner }) {
               </tbody>
             </Table>
           ) : (
-            <EmptyState icon={Link2} title={t("noBindings")} />
+            <EmptyState
+              icon={Link2}
+              title={t("noBindings")}
+              action={
+                owner.side === "app" &&
+                can("resource.create") && <PageLink to="/resources?dialog=create">{t("emptyAction")}</PageLink>
+              }
+            />
           )
         }
       </QueryState>
@@ -80,7 +88,7 @@ export function BindingsCard({ owner }: { owner: BindingOwner }) {
 function BindingRow(props: { binding: Binding; side: BindingOwner["side"]; onUnbind?: () => void }) {
   const t = useT();
   const { app, resource, state, message, components, variables, replaces, path, read_only } = props.binding;
-  const [name, to] = props.side === "app" ? [resource, `/resources/${resource}`] : [app, `/apps/${app}/bindings`];
+  const [name, to] = props.side === "app" ? [resource, `/resources/${resource}`] : [app, `/apps/${app}/data`];
   const details = [replaces && t("replaces", { name: replaces }), path, read_only && t("readOnly")];
   return (
     <tr data-binding={name}>

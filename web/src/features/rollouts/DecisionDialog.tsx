@@ -2,7 +2,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { api, unwrap } from "@/api/client";
 import { Alert, ConfirmDialog } from "@/components";
 import { useT } from "./locales";
-import { type Rollout, rolloutsQuery } from "./queries";
+import type { Rollout } from "./queries";
 
 export type Decision = "promote" | "finish" | "abort";
 
@@ -23,7 +23,7 @@ export function DecisionDialog({ rollout, decision, onClose }: DecisionDialogPro
     await (decision === "abort"
       ? unwrap(api.POST("/api/v1/rollouts/{app}/{rollout_id}/abort", { params }))
       : unwrap(api.POST("/api/v1/rollouts/{app}/{rollout_id}/promote", { params, body: { force } })));
-    await client.invalidateQueries(rolloutsQuery);
+    await client.invalidateQueries({ queryKey: ["apps", "rollouts"] });
   };
   return (
     <ConfirmDialog

@@ -1,5 +1,4 @@
 import { useQuery } from "@tanstack/react-query";
-import { Rocket } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
 import { useCan } from "@/access";
@@ -8,19 +7,19 @@ import {
   Badge,
   Button,
   Card,
-  EmptyState,
+  CardHeader,
+  ErrorState,
   ExternalLink,
   Meter,
-  Page,
-  PageHeader,
   ProjectBadge,
-  QueryState,
   RelativeTime,
   StatusBadge,
   Table,
   Td,
   Th,
 } from "@/components";
+import { EditComponentsButton } from "@/features/app/EditComponentsButton";
+import type { App } from "@/features/app/queries";
 import { getDeploymentPath } from "@/features/deployments/follow";
 import { formatNumber } from "@/lib/format";
 import { type Decision, DecisionDialog } from "./DecisionDialog";
@@ -31,29 +30,55 @@ const COLUMNS = ["revision", "traffic", "responses", "errors", "p95"] as const;
 const VERDICT_TONES = { pass: "success", fail: "danger", inconclusive: "neutral" } as const;
 const UNDECIDED: readonly Rollout["status"][] = ["progressing", "awaiting-approval", "switched"];
 
-/** List the rollouts, with the comparison of the two revisions for those that are open. */
-export default function RolloutsPage() {
+/** Show an application's latest rollout, and the earlier ones on request. Without any, say how to start one. */
+export function RolloutsCard({ app }: { app: App }) {
   const t = useT();
-  const query = useQuery(rolloutsQuery);
+  const { data: rollouts = [], error, isSuccess, refetch } = useQuery(rolloutsQuery(app.name));
+  const [showsAll, setShowsAll] = useState(false);
+  const isEmpty = isSuccess && rollouts.length === 0;
+  const showAll = rollouts.length > 1 && !showsAll && (
+    <Button size="sm" onClick={() => setShowsAll(true)}>
+      {t("showAll")}
+    </Button>
+  );
   return (
-    <Page>
-      <PageHeader title={t("title")} description={t("description")} />
-      <Card>
-        <QueryState query={query}>
-          {(rollouts) =>
-            rollouts.length ? (
-              <ul aria-label={t("title")} className="divide-y">
-                {rollouts.map((rollout) => (
-                  <RolloutItem key={rollout.id} rollout={rollout} />
-                ))}
-              </ul>
-            ) : (
-              <EmptyState icon={Rocket} title={t("empty")} description={t("emptyHint")} />
-            )
-          }
-        </QueryState>
-      </Card>
-    </Page>
+    <Card>
+      <CardHeader
+        title={t("title")}
+        description={t(isEmpty ? "emptyHint" : "description")}
+        actions={isEmpty ? <EditComponentsButton app={app} /> : showAll}
+        className="last:border-b-0"
+      />
+      {rollouts.length > 0 ? (
+        <RolloutList rollouts={showsAll ? rollouts : rollouts.slice(0, 1)} />
+      ) : (
+        error && <ErrorState error={error} onRetry={refetch} className="m-4" />
+      )}
+    </Card>
+  );
+}
+
+/** Show the open rollouts of all applications, if there are any. */
+export function OpenRolloutsCard() {
+  const t = useT();
+  const rollouts = useQuery(rolloutsQuery()).data?.filter((each) => each.is_open);
+  if (!rollouts?.length) return null;
+  return (
+    <Card>
+      <CardHeader title={t("title")} description={t("description")} />
+      <RolloutList rollouts={rollouts} />
+    </Card>
+  );
+}
+
+function RolloutList({ rollouts }: { rollouts: readonly Rollout[] }) {
+  const t = useT();
+  return (
+    <ul aria-label={t("title")} className="divide-y">
+      {rollouts.map((rollout) => (
+        <RolloutItem key={rollout.id} rollout={rollout} />
+      ))}
+    </ul>
   );
 }
 

@@ -12,6 +12,7 @@ import {
   ErrorState,
   InlineCode,
   Page,
+  PageLink,
   QueryState,
   RelativeTime,
   Select,
@@ -64,7 +65,12 @@ export default function DecisionsPage() {
                 ))}
               </div>
             ) : (
-              <EmptyState icon={Split} title={t("decisions.empty")} description={t("decisions.emptyHint")} />
+              <EmptyState
+                icon={Split}
+                title={t("decisions.empty")}
+                action={<PageLink to="/tasks/new">{t("decisions.emptyAction")}</PageLink>}
+                description={t("decisions.emptyHint")}
+              />
             )
           }
         </QueryState>

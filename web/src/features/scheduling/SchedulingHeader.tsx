@@ -1,4 +1,4 @@
-import { type ReactNode, useEffect, useRef } from "react";
+import type { ReactNode } from "react";
 import { NavTab, NavTabs, PageHeader } from "@/components";
 import { useT } from "./locales";
 
@@ -7,15 +7,10 @@ const TABS = ["policy", "simulation", "allocations", "pools", "groups"] as const
 /** Show the title and the tabs that the pages for scheduling share, with the actions of the open one. */
 export function SchedulingHeader({ actions }: { actions?: ReactNode }) {
   const t = useT();
-  const tabs = useRef<HTMLElement>(null);
-  // On a phone, the last tabs start outside the window.
-  useEffect(() => {
-    tabs.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
-  }, []);
   return (
     <>
       <PageHeader title={t("title")} description={t("description")} actions={actions} />
-      <NavTabs ref={tabs} label={t("sections")} className="-mt-2">
+      <NavTabs label={t("sections")} className="-mt-2">
         <NavTab end to="/scheduling">
           {t("tabs.decisions")}
         </NavTab>

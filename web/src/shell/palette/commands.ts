@@ -17,12 +17,12 @@ import { useCan, useCanOpen } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { type Action, getRunAction, isActive, isChanging, PERMISSIONS } from "@/features/app/lifecycle";
 import { useT as useAppT } from "@/features/app/locales";
-import { en as appMessages } from "@/features/app/locales/en";
+import { APP_DESTINATIONS } from "@/features/app/tabs";
 import { getTaskName } from "@/features/tasks/tasks";
 import { languageChoice } from "@/i18n";
 import { themeChoice } from "@/lib/theme";
 import { useT } from "../locales";
-import { NAVIGATION } from "../navigation";
+import { useSections } from "../navigation";
 import { LANGUAGES } from "../Preferences";
 import { signOut } from "../session";
 import { type Command, searchCommands } from "./search";
@@ -35,19 +35,17 @@ export interface PendingAction {
   app: string;
 }
 
-const MAX_PER_GROUP = 20;
-const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as (keyof typeof appMessages.tab)[];
+const MAX_PER_GROUP = 24;
 const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
 const SUBPAGES = [
   { name: "queue", to: "/tasks/queue" },
   { name: "jobs", to: "/tasks/schedules" },
-  { name: "claims", to: "/gpus/claims" },
+  { name: "nodeLog", to: "/host/log" },
   { name: "policy", to: "/scheduling/policy" },
   { name: "simulation", to: "/scheduling/simulation" },
   { name: "allocations", to: "/scheduling/allocations" },
   { name: "pools", to: "/scheduling/pools" },
   { name: "groups", to: "/scheduling/groups" },
-  { name: "schedules", to: "/backups/schedules" },
   { name: "targets", to: "/backups/targets" },
   { name: "quotas", to: "/projects/quotas" },
   { name: "users", to: "/access/users" },
@@ -77,6 +75,7 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
   const can = useCan();
   const canOpen = useCanOpen();
   const t = useT();
+  const sections = useSections();
   const appT = useAppT();
   const navigate = useNavigate();
   const current = useMatch("/apps/:app/*")?.params.app;
@@ -109,12 +108,15 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
       icon: Box,
     })),
     pages: [
-      ...NAVIGATION.filter(({ to }) => canOpen(to)).map(({ name, to, icon }) => ({
-        ...link(to),
-        label: t(`nav.${name}`),
-        keywords: name,
-        icon,
-      })),
+      ...sections.flatMap(({ name: section, icon, pages }) =>
+        pages.map(({ name, to }) => ({
+          ...link(to),
+          label: t(`nav.${name}`),
+          detail: name === section ? "" : t(`nav.${section}`),
+          keywords: name,
+          icon,
+        })),
+      ),
       ...(search.trim() ? SUBPAGES : [])
         .filter(({ to }) => canOpen(to))
         .map(({ name, to }) => ({
@@ -123,11 +125,11 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
           keywords: name,
           icon: CornerDownRight,
         })),
-      ...(search.trim() ? TABS : []).flatMap((tab) => {
+      ...(search.trim() ? APP_DESTINATIONS : []).flatMap(([tab, path]) => {
         const shared = { label: appT(`tab.${tab}`), keywords: tab, icon: CornerDownRight };
         return subjects
-          .filter(({ name, project }) => canOpen(`/apps/${name}/${tab}`, project))
-          .map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));
+          .filter(({ name, project }) => canOpen(`/apps/${name}/${path}`, project))
+          .map(({ name }) => ({ ...link(`/apps/${name}/${path}`), id: `${tab} ${name}`, ...shared, detail: name }));
       }),
     ],
     tasks: (search.trim() ? tasks : []).map((task) => ({

@@ -24,9 +24,13 @@ export const en = {
     environments: "Environments",
     volumes: "Volumes",
     revisions: "Revisions",
-    orchestration: "Orchestration",
+    orchestration: "Edit components",
     code: "Code",
     terminal: "Terminal",
+    data: "Data",
+    jobs: "Jobs",
+    settings: "Settings",
+    scaling: "Scaling",
   },
   type: {
     web: "Web application",
@@ -263,6 +267,8 @@ export const en = {
       idle: "Idle",
       orphaned: "Orphaned",
     },
+    emptyAction: "Open the code",
+    chooseApp: "Choose an application",
   },
   revisions: {
     title: "Revisions",
@@ -305,4 +311,5 @@ export const en = {
     emptyHint: "Deployments, restarts and failures are recorded here.",
     noMatchHint: "No event matches. Change the search or the component.",
   },
+  tools: "Application tools",
 };

@@ -27,9 +27,13 @@ export const zh: Translation<typeof en> = {
     environments: "环境",
     volumes: "存储卷",
     revisions: "版本",
-    orchestration: "编排",
+    orchestration: "编排组件",
     code: "代码",
     terminal: "终端",
+    data: "数据",
+    jobs: "任务",
+    settings: "设置",
+    scaling: "扩缩容",
   },
   type: {
     web: "Web 应用",
@@ -264,6 +268,8 @@ export const zh: Translation<typeof en> = {
       idle: "空闲",
       orphaned: "无归属",
     },
+    emptyAction: "打开代码",
+    chooseApp: "选择应用",
   },
   revisions: {
     title: "版本",
@@ -305,4 +311,5 @@ export const zh: Translation<typeof en> = {
     emptyHint: "部署、重启和故障都会记录在这里。",
     noMatchHint: "没有匹配的事件，请修改搜索词或组件。",
   },
+  tools: "应用工具",
 };

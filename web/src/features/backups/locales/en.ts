@@ -106,7 +106,7 @@ export const en = {
     resource: "The resource {{name}} has no backup",
     volumes: "Volumes without a backup: {{names}}",
     scheduled: "The schedule has not saved this data yet.",
-    unscheduled: "For regular backups, add a schedule on the Backups page.",
+    unscheduled: "For regular backups, add a schedule on the Data tab.",
   },
   node: {
     title: "Node backup",
@@ -119,7 +119,7 @@ export const en = {
       "Keep it on another machine. A restore needs it, and with the backups it gives full control of the node.",
   },
   schedules: {
-    title: "Schedules",
+    title: "Backup schedules",
     description:
       "By default, a managed resource that holds data is backed up every night. For an application, add a schedule.",
     empty: "No schedules yet",

@@ -107,7 +107,7 @@ export const zh: Translation<typeof en> = {
     resource: "资源 {{name}} 没有备份",
     volumes: "没有备份的卷：{{names}}",
     scheduled: "备份计划尚未保存这些数据。",
-    unscheduled: "如需定期备份，请在“备份”页面添加计划。",
+    unscheduled: "如需定期备份，请在“数据”标签页添加备份计划。",
   },
   node: {
     title: "节点备份",

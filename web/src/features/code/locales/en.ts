@@ -76,7 +76,7 @@ export const en = {
   discardHint: "What is deployed keeps running. To keep a copy, download the patch first.",
   editsDeployed:
     "These edits are deployed, but exist only on this node. Deploying the latest commit replaces them, so apply the patch to the Git repository to keep them.",
-  editsLeftOut: "This does not deploy your latest saved edits. To run them, select Deploy edits in the Code tab.",
+  editsLeftOut: "This does not deploy your latest saved edits. To run them, select Deploy edits under Code.",
   unpushedDeployed:
     "The deployed commit has edits that are not in the Git repository. Deploying the latest commit replaces them.",
   otherVersion: "This version is read-only, because new changes go on top of the saved edits.",

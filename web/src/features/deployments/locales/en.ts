@@ -31,6 +31,7 @@ export const en = {
     clear: "Clear filters",
     newest: "Newest",
     older: "Older",
+    revisions: "Revisions and rollback",
   },
   actions: {
     retry: "Retry",

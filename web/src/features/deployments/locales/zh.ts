@@ -34,6 +34,7 @@ export const zh: Translation<typeof en> = {
     clear: "清除筛选条件",
     newest: "最新",
     older: "更早",
+    revisions: "版本与回滚",
   },
   actions: {
     retry: "重试",

@@ -64,4 +64,6 @@ export const en = {
     },
   },
   save: "Save",
+  selected: "Environment: {{name}}",
+  viewAll: "View environments and previews",
 };

@@ -67,4 +67,6 @@ export const zh: Translation<typeof en> = {
     },
   },
   save: "保存",
+  selected: "环境：{{name}}",
+  viewAll: "查看环境与预览",
 };

@@ -1,9 +1,7 @@
 export const en = {
   title: "GPUs",
   description: "The GPUs and other devices in the network, and the containers that claim them.",
-  sections: "Sections",
   devices: {
-    title: "Devices",
     of: "Devices of {{name}}",
     device: "Device",
     memory: "Memory",
@@ -26,6 +24,8 @@ export const en = {
     empty: "No GPUs or other devices",
     emptyHint:
       "A node finds NVIDIA GPUs through their driver. Add other devices to the `devices` setting, or join a network whose nodes have some. `iarnet doctor` checks the driver.",
+    emptyAction: "View providers",
+    title: "Devices",
   },
   holders: { task: "Task", claim: "Claim", allocation: "Allocation", application: "Application", peer: "Peer" },
   phases: {
@@ -39,7 +39,7 @@ export const en = {
     Reclaimed: "Reclaimed",
   },
   claims: {
-    title: "Claims",
+    title: "GPU claims",
     new: "New claim",
     claim: "Claim",
     phase: "Phase",
@@ -65,6 +65,7 @@ export const en = {
     empty: "No claims yet",
     noneActive: "No active claims",
     emptyHint: "A claim keeps a container with GPUs running until you release it, on whichever node has them free.",
+    description: "Containers that keep their GPUs until you release them.",
   },
   release: {
     label: "Release",

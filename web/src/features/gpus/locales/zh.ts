@@ -4,9 +4,7 @@ import type { en } from "./en";
 export const zh: Translation<typeof en> = {
   title: "GPU",
   description: "网络中的 GPU 和其他设备，以及声明使用它们的容器。",
-  sections: "页面分区",
   devices: {
-    title: "设备",
     of: "{{name}} 的设备",
     device: "设备",
     memory: "显存",
@@ -27,6 +25,8 @@ export const zh: Translation<typeof en> = {
     empty: "没有 GPU 或其他设备",
     emptyHint:
       "节点通过驱动程序发现 NVIDIA GPU。其他设备请添加到 `devices` 配置项，也可以加入拥有设备的网络。`iarnet doctor` 可检查驱动程序。",
+    emptyAction: "查看算力资源",
+    title: "设备",
   },
   holders: { task: "任务", claim: "声明", allocation: "资源分配", application: "应用", peer: "对等节点" },
   phases: {
@@ -66,6 +66,7 @@ export const zh: Translation<typeof en> = {
     empty: "还没有 GPU 声明",
     noneActive: "没有生效中的声明",
     emptyHint: "GPU 声明会在有空闲 GPU 的节点上持续运行一个容器，直到被释放。",
+    description: "持续占用 GPU 直到被释放的容器。",
   },
   release: {
     label: "释放",

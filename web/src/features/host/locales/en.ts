@@ -60,4 +60,5 @@ export const en = {
     empty: "No entries",
     emptyHint: "Entries of the selected levels appear here as soon as the node writes them.",
   },
+  hardware: "Usage and hardware",
 };

@@ -56,4 +56,5 @@ export const zh: Translation<typeof en> = {
     empty: "暂无日志",
     emptyHint: "节点写入所选级别的日志后，会立即显示在这里。",
   },
+  hardware: "用量与硬件",
 };

@@ -23,4 +23,6 @@ export const en = {
   resume: "Resume {{name}}",
   history: "Runs of {{name}}",
   noRuns: "No runs yet",
+  emptyAction: "Open the code",
+  chooseApp: "Choose an application",
 };

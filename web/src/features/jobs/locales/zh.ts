@@ -26,4 +26,6 @@ export const zh: Translation<typeof en> = {
   resume: "恢复 {{name}}",
   history: "{{name}} 的运行记录",
   noRuns: "还没有运行记录",
+  emptyAction: "打开代码",
+  chooseApp: "选择应用",
 };

@@ -1,6 +1,6 @@
 export const en = {
-  title: "Managed resources",
-  description: "Databases, stores and held capacity that exist independently of any application.",
+  title: "Databases and stores",
+  description: "Managed resources: databases, stores and held capacity that exist independently of any application.",
   empty: "No managed resources yet",
   emptyHint: "A database or a store can be bound to any application of its project.",
   resource: "Resource",
@@ -124,4 +124,5 @@ export const en = {
     pending: "Unbinding {{resource}} from {{app}}…",
     done: "Unbound {{resource}} from {{app}}",
   },
+  emptyAction: "Create a database",
 };

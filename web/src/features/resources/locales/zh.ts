@@ -2,8 +2,8 @@ import type { Translation } from "@/i18n";
 import type { en } from "./en";
 
 export const zh: Translation<typeof en> = {
-  title: "托管资源",
-  description: "独立于应用存在的数据库、存储和预留容量。",
+  title: "数据库与存储",
+  description: "托管资源：独立于应用存在的数据库、存储和预留容量。",
   empty: "还没有托管资源",
   emptyHint: "数据库或存储可以绑定到所在项目的任何应用。",
   resource: "托管资源",
@@ -125,4 +125,5 @@ export const zh: Translation<typeof en> = {
     pending: "正在解除 {{resource}} 与 {{app}} 的绑定…",
     done: "已解除 {{resource}} 与 {{app}} 的绑定",
   },
+  emptyAction: "创建数据库",
 };

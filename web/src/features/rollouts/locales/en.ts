@@ -1,8 +1,7 @@
 export const en = {
   title: "Rollouts",
   description: "A new revision runs beside the stable one until it is promoted or rolled back.",
-  empty: "No rollouts yet",
-  emptyHint: "Give an application a canary, blue-green or A/B strategy, and its next deployment starts one.",
+  emptyHint: "None yet. Give a component a canary or blue-green strategy, and its next update starts one.",
   revisions: "r{{stable}} to r{{revision}}",
   step: "Step {{step}} of {{total}}",
   problem: "The rollout could not be ended, and IARNet tries again",
@@ -30,4 +29,6 @@ export const en = {
     title: "Roll back to r{{stable}} of {{app}}?",
     effect: "All requests go to r{{stable}} at once, and r{{revision}} is removed.",
   },
+  showAll: "Show earlier rollouts",
+  strategy: "Rollout strategy",
 };

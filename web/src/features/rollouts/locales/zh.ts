@@ -4,8 +4,7 @@ import type { en } from "./en";
 export const zh: Translation<typeof en> = {
   title: "渐进发布",
   description: "新版本与稳定版本同时运行，直到全量发布或回滚。",
-  empty: "还没有渐进发布",
-  emptyHint: "为应用设置金丝雀、蓝绿或 A/B 策略后，下一次部署就会开始渐进发布。",
+  emptyHint: "暂无。为组件选择金丝雀或蓝绿策略后，它的下一次更新就会渐进发布。",
   revisions: "从 r{{stable}} 到 r{{revision}}",
   step: "第 {{step}} 步，共 {{total}} 步",
   problem: "发布未能结束，IARNet 将重试",
@@ -33,4 +32,6 @@ export const zh: Translation<typeof en> = {
     title: "将 {{app}} 回滚到 r{{stable}}？",
     effect: "所有请求立即发往 r{{stable}}，r{{revision}} 将被移除。",
   },
+  showAll: "显示更早的发布",
+  strategy: "发布策略",
 };

@@ -30,6 +30,7 @@ export const en = {
     allKinds: "All workloads",
     empty: "No decisions yet",
     emptyHint: "Each placement of a task, a claim, an allocation or an application is listed here with its reasons.",
+    emptyAction: "Run a task",
   },
   decision: {
     attempt: "Attempt {{number}}",

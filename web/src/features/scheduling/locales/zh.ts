@@ -28,6 +28,7 @@ export const zh: Translation<typeof en> = {
     allKinds: "全部工作负载",
     empty: "还没有调度决策",
     emptyHint: "任务、GPU 声明、资源分配和应用的每次调度及其原因都会列在这里。",
+    emptyAction: "创建任务",
   },
   decision: {
     attempt: "第 {{number}} 次尝试",
