@@ -46,8 +46,9 @@ web: ## build the web console into api/console/static
 web-optional:
 	@$(PYTHON) tools/setup/console.py build || echo "Continuing without the web console; \`make web\` builds it."
 
-openapi: venv ## rewrite docs/schemas/openapi.json and schema.graphql from the routes
+openapi: venv ## rewrite docs/schemas/openapi.json, schema.graphql and the CLI's types from the routes
 	@.venv/bin/python -m api.openapi docs/schemas/openapi.json
+	@.venv/bin/python tools/setup/client_types.py docs/schemas/openapi.json iarnet/cli/rest
 	@.venv/bin/python -m api.graphql docs/schemas/schema.graphql
 
 web-types: openapi ## the same, then regenerate web/src/api/schema.d.ts from it

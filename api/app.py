@@ -5,8 +5,10 @@ from functools import cache
 from typing import Any
 
 from fastapi import APIRouter, FastAPI
+from fastapi.openapi.constants import REF_TEMPLATE
 from fastapi.openapi.utils import get_openapi
 from fastapi.routing import APIRoute
+from pydantic.json_schema import models_json_schema
 from starlette.middleware import Middleware
 from starlette.routing import BaseRoute
 
@@ -113,8 +115,9 @@ from api.routes.compat import (
 from api.routes.compat import claims as compat_claims
 from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
-from api.runs.status import WorkflowRunMonitor
+from api.runs.status import RunEnd, WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
+from api.views.logs import LogMarker
 from iarnet.errors import NotFound
 from iarnet.models.access import Principal
 
@@ -298,6 +301,9 @@ def build_openapi() -> dict[str, Any]:
     schema = get_openapi(title="IARNet", version="1", description=DESCRIPTION, tags=TAGS, routes=routes)
     parts = schema["components"]
     parts["schemas"] |= {"ProblemDetails": errors.ProblemDetails.model_json_schema()}
+    # FastAPI collects only the models of JSON responses, and these appear only in event streams.
+    _, streamed = models_json_schema([(RunEnd, "validation"), (LogMarker, "validation")], ref_template=REF_TEMPLATE)
+    parts["schemas"] |= {name: each for name, each in streamed["$defs"].items() if name not in parts["schemas"]}
     parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
     schema["security"] = [{"token": []}]
     for path in list_public_paths(routes):

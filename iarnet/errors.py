@@ -46,7 +46,7 @@ IarnetError
 └── PrerequisiteMissing 503
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, ClassVar
 
@@ -515,7 +515,7 @@ class PrerequisiteMissing(IarnetError):
     status = 503
 
 
-def error_from_details(details: dict[str, Any]) -> IarnetError:
+def error_from_details(details: Mapping[str, Any]) -> IarnetError:
     """Rebuild an error from the result of `details()`. An unknown code yields the base class."""
     kinds = {"IarnetError": IarnetError} | {k.__name__: k for k in _descendants(IarnetError)}
     kind = kinds.get(str(details.get("code")), IarnetError)

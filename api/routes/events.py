@@ -42,7 +42,7 @@ class EventPage(Value):
     operation_id="listEvents",
     summary="List or follow events",
     response_model=EventList,
-    responses=error_responses(NotFound) | sse_openapi_responses("event", json_model=EventList),
+    responses=error_responses(NotFound) | sse_openapi_responses({"event": AppEvent}, json_model=EventList),
     dependencies=[require("app.read", "app")],
 )
 async def list_events(
@@ -97,7 +97,7 @@ async def list_recent_events(
     operation_id="listNodeEvents",
     summary="List or follow node events",
     response_model=EventList,
-    responses=error_responses() | sse_openapi_responses("event", json_model=EventList),
+    responses=error_responses() | sse_openapi_responses({"event": AppEvent}, json_model=EventList),
     dependencies=[require("peer.read", "peer")],
 )
 async def list_node_events(

@@ -15,7 +15,7 @@ from api.permissions import require
 from api.streaming.log_position import EPOCH, LogPosition
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
-from api.views.logs import MAX_BUFFERED_TAIL, LogReader, LogSelection, MergedLog
+from api.views.logs import MAX_BUFFERED_TAIL, LogEntry, LogMarker, LogProblem, LogReader, LogSelection, MergedLog
 from iarnet.errors import InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.instance import Instance
@@ -44,7 +44,9 @@ class BuildLogView(Value):
     summary="Get or follow logs",
     response_model=MergedLog,
     responses=error_responses(NotFound, ProviderUnavailable)
-    | sse_openapi_responses("line", "problem", "position", "end", json_model=MergedLog),
+    | sse_openapi_responses(
+        {"line": LogEntry, "problem": LogProblem, "position": LogMarker, "end": LogMarker}, json_model=MergedLog
+    ),
     dependencies=[require("logs.read", "app")],
 )
 async def get_logs(

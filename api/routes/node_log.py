@@ -33,7 +33,7 @@ class NodeLog(Value):
     operation_id="getNodeLogs",
     summary="Get or follow the node's log",
     response_model=NodeLog,
-    responses=error_responses() | sse_openapi_responses("entry", json_model=NodeLog),
+    responses=error_responses() | sse_openapi_responses({"entry": NodeLogEntry}, json_model=NodeLog),
     dependencies=[require("node.read_logs", "node")],
 )
 async def get_node_logs(

@@ -38,7 +38,8 @@ async def get_run_progress(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep
     operation_id="followRun",
     summary="Follow a run",
     response_class=StreamingResponse,
-    responses=error_responses(NotFound, PrerequisiteMissing) | sse_openapi_responses("progress", "done"),
+    responses=error_responses(NotFound, PrerequisiteMissing)
+    | sse_openapi_responses({"progress": DeploymentProgress, "done": RunEnd}),
     dependencies=[require("run.read", "run")],
 )
 async def follow_run(

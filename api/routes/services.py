@@ -227,7 +227,7 @@ async def unexpose_service(service: ServiceName, context: ContextDep, project: P
     operation_id="getServiceConfig",
     summary="Get or watch a service's configuration",
     response_model=ServiceConfig,
-    responses=error_responses(NotFound) | sse_openapi_responses("config", json_model=ServiceConfig),
+    responses=error_responses(NotFound) | sse_openapi_responses({"config": ServiceConfig}, json_model=ServiceConfig),
     dependencies=[require("service_config.read", "service")],
 )
 async def get_service_config(

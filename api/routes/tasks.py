@@ -189,7 +189,8 @@ async def remove_task(task_id: TaskId, tasks: TasksDep) -> None:
     operation_id="getTaskLogs",
     summary="Get a task's output",
     response_model=None,
-    responses=sse_openapi_responses("log", "task", json_model=TaskLog) | error_responses(NotFound, Conflict),
+    responses=sse_openapi_responses({"log": TaskLogLine, "task": Task}, json_model=TaskLog)
+    | error_responses(NotFound, Conflict),
     dependencies=[require("logs.read", "task")],
 )
 async def get_task_logs(

@@ -4,8 +4,9 @@ import asyncio
 from collections.abc import AsyncIterator, Coroutine
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any
+from typing import Annotated, Any
 
+from pydantic import BeforeValidator
 from temporalio.client import (
     Client,
     WorkflowExecutionDescription,
@@ -20,8 +21,15 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.errors import to_deployment_failure
 from api.errors import to_iarnet_error
 from iarnet.errors import NotFound
+from iarnet.models.backup import BackupResult, RestoreResult
 from iarnet.models.base import Value
+from iarnet.models.control import AdoptResult
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
+from iarnet.models.placement import Placement
+from iarnet.models.plan import Plan
+from iarnet.models.resource_binding import BindingResult, RotationResult
+from iarnet.models.resource_changes import ResourceResult
+from iarnet.models.workflow_io import AnalyzeResult, ChangeResult, ImportAppResult
 from iarnet.store.base import Store
 
 QUERY_TIMEOUT, _QUICK_QUERY_TIMEOUT = timedelta(seconds=5), timedelta(seconds=1)
@@ -38,12 +46,27 @@ _CLOSED_STATUSES = {
     WorkflowExecutionStatus.TIMED_OUT,
 }
 
+RunResult = (
+    ImportAppResult
+    | AnalyzeResult
+    | Placement
+    | Plan
+    | ChangeResult
+    | AdoptResult
+    | BackupResult
+    | RestoreResult
+    | ResourceResult
+    | BindingResult
+    | RotationResult
+)
+
 
 class RunEnd(Value):
     """The final event of a run. `result` is the workflow's return value, or None if it failed."""
 
     progress: DeploymentProgress
-    result: Any = None
+    # Temporal returns the result as JSON, which is passed on unchanged.
+    result: Annotated[Any, BeforeValidator(lambda result: result, json_schema_input_type=RunResult | None)] = None
 
 
 @dataclass(frozen=True, kw_only=True)

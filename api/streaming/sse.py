@@ -5,12 +5,14 @@ stream, so this module adds them.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any, TypeVar
 
+from fastapi.openapi.constants import REF_PREFIX
 from fastapi.sse import KEEPALIVE_COMMENT, EventSourceResponse, ServerSentEvent, format_sse_event
+from pydantic import BaseModel
 
-from api.errors import to_iarnet_error, to_problem_details
+from api.errors import ProblemDetails, to_iarnet_error, to_problem_details
 from iarnet.runtime.local_health import sleep_real_time
 
 KEEPALIVE_INTERVAL_S = 15.0
@@ -23,14 +25,27 @@ def sse_response(events: AsyncIterator[ServerSentEvent]) -> EventSourceResponse:
     return EventSourceResponse(_encode_with_keepalive(events), headers=headers)
 
 
-def sse_openapi_responses(*events: str, json_model: Any = None) -> dict[int | str, dict[str, Any]]:
+def sse_openapi_responses(
+    events: Mapping[str, type[BaseModel]], *, json_model: Any = None
+) -> dict[int | str, dict[str, Any]]:
     """Return the OpenAPI response of a streaming route; `json_model` describes its non-streaming response.
 
-    Any stream may end with `error`. `itemSchema` is from OpenAPI 3.2, and FastAPI uses it for its own streams too.
+    `events` has the model of each event's data. Any stream may end with `error`. `itemSchema` is from OpenAPI 3.2,
+    and FastAPI uses it for its own streams too.
     """
     text, data = {"type": "string"}, {"type": "string", "contentMediaType": "application/json"}
     fields = {"event": {"enum": [*events, "error"]}, "id": text, "data": data}
-    item = {"type": "object", "properties": fields, "required": ["event", "data"]}
+    models: dict[str, type[BaseModel]] = {**events, "error": ProblemDetails}
+    variants = [
+        {
+            "properties": {
+                "event": {"const": name},
+                "data": data | {"contentSchema": {"$ref": REF_PREFIX + model.__name__}},
+            }
+        }
+        for name, model in models.items()
+    ]
+    item = {"type": "object", "properties": fields, "required": ["event", "data"], "oneOf": variants}
     content: dict[str, Any] = {"text/event-stream": {"itemSchema": item}}
     response: dict[str, Any] = {"description": f"Server-sent events: {', '.join(events)}.", "content": content}
     return {200: response | ({"model": json_model} if json_model else {})}

@@ -11,6 +11,7 @@ import typer
 from typer.models import ArgumentInfo
 
 from iarnet.cli.checkout import Checkout, find_checkout
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
 
@@ -113,7 +114,7 @@ def _infer_app(ctx: typer.Context, words: list[str], *, is_required: bool) -> st
     return app
 
 
-def _list_directory_apps(session: CliSession, checkout: Checkout, apps: list[Any]) -> list[str]:
+def _list_directory_apps(session: CliSession, checkout: Checkout, apps: list[schemas.AppView]) -> list[str]:
     """Return the applications that are deployed from the nearest directory of this checkout, without previews."""
     directories = {
         app["name"]: directory

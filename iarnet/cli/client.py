@@ -13,6 +13,7 @@ from urllib.parse import quote, urlsplit
 
 import httpx
 
+from iarnet.cli.rest.routes import Routes
 from iarnet.errors import IarnetError, InvalidInput, NodeUnreachable, error_from_details
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ _MAX_RETRY_AFTER_S, _MAX_RETRIES = 60, 3
 
 
 @dataclass(frozen=True)
-class ApiClient:
+class ApiClient(Routes):
     """Client for one node. Every call raises the error that the node returned, or `NodeUnreachable`.
 
     Attributes:
@@ -57,15 +58,6 @@ class ApiClient:
             raise InvalidInput("The idempotency key is invalid.", where="--idempotency-key", hint=hint)
         return replace(self, idempotency_key=key)
 
-    def call_auth(self, method: str, *path: str, body: Any = None) -> Any:
-        """Send a request to a path under `/api/auth` and return the decoded JSON, if any."""
-        with self._open(method, "/api/auth/" + "/".join(path), _READ_TIMEOUT_S, json=body) as response:
-            return _decode_json(response) if response.read() else None
-
-    def get(self, *path: str, **query: Any) -> Any:
-        """Send a GET request to a path under `/api/v1` and return the decoded JSON."""
-        return self._call("GET", path, query)
-
     def download(self, *path: str, **query: Any) -> bytes:
         """Send a GET request and return the body as it is."""
         return self._send("GET", path, query).content
@@ -74,33 +66,6 @@ class ApiClient:
         """Send a GET request and write the body to a file as it arrives."""
         with self._stream("GET", path, query, _READ_TIMEOUT_S) as response:
             file.writelines(response.iter_bytes())
-
-    def upload(self, *path: str, content: Iterable[bytes], **query: Any) -> Any:
-        """Send a POST request with a streamed binary body and return the decoded JSON."""
-        with self._stream("POST", path, query, _UPLOAD_TIMEOUT_S, content) as response:
-            response.read()
-            return _decode_json(response)
-
-    def post(self, *path: str, body: Any = None, within_s: float = _READ_TIMEOUT_S, **query: Any) -> Any:
-        """Send a POST request and return the decoded JSON, waiting up to `within_s` seconds."""
-        return self._call("POST", path, query, {} if body is None else body, within_s)
-
-    def put(self, *path: str, body: Any, within_s: float = _READ_TIMEOUT_S, **query: Any) -> Any:
-        """Send a PUT request and return the decoded JSON, if any, waiting up to `within_s` seconds."""
-        return self._call("PUT", path, query, body, within_s)
-
-    def patch(self, *path: str, body: Any, **query: Any) -> Any:
-        """Send a PATCH request and return the decoded JSON."""
-        return self._call("PATCH", path, query, body)
-
-    def delete(self, *path: str, **query: Any) -> Any:
-        """Send a DELETE request and return the decoded JSON, if any."""
-        return self._call("DELETE", path, query)
-
-    def follow(self, *path: str, **query: Any) -> Iterator[tuple[str, Any]]:
-        """Yield server-sent events as `(name, data)` until the stream ends."""
-        with self._stream("GET", path, query, _STREAM_TIMEOUT_S) as response:
-            yield from _parse_events(response.iter_lines())
 
     @contextmanager
     def open_websocket(self, *path: str, body: Any) -> Iterator["ClientConnection"]:
@@ -111,7 +76,7 @@ class ApiClient:
         from websockets.exceptions import InvalidStatus
         from websockets.sync.client import connect
 
-        self.get(*path[:2])
+        self._call("GET", path[:2], {})
         try:
             connection = connect(
                 self.address.replace("http", "ws", 1) + _api_path(path),
@@ -128,6 +93,19 @@ class ApiClient:
         with connection:
             connection.send(json.dumps(body))
             yield connection
+
+    def _call_auth(self, method: str, path: tuple[str, ...], body: object) -> object:
+        with self._open(method, "/api/auth/" + "/".join(path), _READ_TIMEOUT_S, json=body) as response:
+            return _decode_json(response) if response.read() else None
+
+    def _upload(self, path: tuple[str, ...], query: dict[str, Any], content: Iterable[bytes]) -> object:
+        with self._stream("POST", path, query, _UPLOAD_TIMEOUT_S, content) as response:
+            response.read()
+            return _decode_json(response)
+
+    def _follow(self, path: tuple[str, ...], query: dict[str, Any]) -> Iterator[object]:
+        with self._stream("GET", path, query, _STREAM_TIMEOUT_S) as response:
+            yield from _parse_events(response.iter_lines())
 
     @contextmanager
     def _stream(
@@ -147,9 +125,9 @@ class ApiClient:
         path: tuple[str, ...],
         query: dict[str, Any],
         body: Any = None,
-        within_s: float = _READ_TIMEOUT_S,
-    ) -> Any:
-        response = self._send(method, path, query, body, within_s)
+        within_s: float | None = None,
+    ) -> object:
+        response = self._send(method, path, query, body, within_s or _READ_TIMEOUT_S)
         return _decode_json(response) if response.content else None
 
     def _send(
@@ -287,7 +265,7 @@ def error_from_problem_details(data: dict[str, Any]) -> IarnetError:
     return error_from_details({**data, "message": message})
 
 
-def _decode_json(response: httpx.Response) -> Any:
+def _decode_json(response: httpx.Response) -> object:
     try:
         return response.json()
     except ValueError as error:
@@ -297,7 +275,7 @@ def _decode_json(response: httpx.Response) -> Any:
         ) from error
 
 
-def _parse_events(lines: Iterator[str]) -> Iterator[tuple[str, Any]]:
+def _parse_events(lines: Iterator[str]) -> Iterator[object]:
     name, data = "message", ""
     for line in lines:
         key, _, value = line.partition(":")
@@ -309,5 +287,5 @@ def _parse_events(lines: Iterator[str]) -> Iterator[tuple[str, Any]]:
         elif not line and data:
             if name == "error":
                 raise error_from_problem_details(json.loads(data))
-            yield name, json.loads(data)
+            yield {"event": name, "data": json.loads(data)}
             name, data = "message", ""

@@ -6,6 +6,7 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import parse_key_values
+from iarnet.cli.rest import schemas
 from iarnet.errors import InvalidInput
 
 AttributesOption = Annotated[
@@ -34,7 +35,7 @@ def require_price(price: float) -> float:
     return price
 
 
-def parse_attributes(texts: list[str] | None, current: dict[str, Any] | None = None) -> dict[str, Any]:
+def parse_attributes(texts: list[str] | None, current: schemas.ProviderAttributes | None = None) -> dict[str, Any]:
     """Return a provider's attributes as JSON values, with `KEY=VALUE` changes to `current`. Raises `InvalidInput`."""
     from pydantic import ValidationError
 

@@ -4,40 +4,62 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from typing import Any
-from urllib.parse import unquote
+from typing import TypeVar
 
 from rich.console import Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
 from iarnet.cli.output import ConsoleOutput, build_table, colorize_status, replace_control_characters
+from iarnet.cli.published_addresses import format_published_address
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
 from iarnet.errors import Cancelled, IarnetError, NodeUnreachable, error_from_details
 
 _RECONNECT_TIMEOUT_S, _RECONNECT_DELAY_S = 60.0, 1.0
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class RunOutcome:
-    """A finished run. `result` is the workflow's return value, or None if it failed."""
+    """A finished run. Its result is None if it failed, or if the caller may not configure the application."""
 
-    run: dict[str, Any]
-    progress: dict[str, Any]
-    result: dict[str, Any] | None
+    run: schemas.RunAccepted
+    end: schemas.RunEnd
 
-    def document(self) -> dict[str, Any]:
+    @property
+    def progress(self) -> schemas.DeploymentProgress:
+        """The final progress."""
+        return self.end["progress"]
+
+    @property
+    def change(self) -> schemas.ChangeResult | None:
+        """The result of a deployment, or None for any other run."""
+        return result if (result := self.end["result"]) and "deployment_id" in result else None
+
+    @property
+    def commit(self) -> str:
+        """The commit that was imported or analyzed, or ""."""
+        return result["commit"] if (result := self.end["result"]) and "commit" in result else ""
+
+    @property
+    def notes(self) -> list[str]:
+        """The result's remarks for the user."""
+        return result["notes"] if (result := self.end["result"]) and "notes" in result else []
+
+    def document(self) -> dict[str, object]:
         """Return the run, its final progress and its result as one JSON object."""
-        return {**self.run, "progress": self.progress, "result": self.result}
+        return {**self.run, **self.end}
 
 
-def follow_run(session: CliSession, run: dict[str, Any]) -> RunOutcome:
+def follow_run(session: CliSession, run: schemas.RunAccepted) -> RunOutcome:
     """Display a run's progress until it ends. Raises the error that it failed with, or `Cancelled`.
 
     Ctrl-C only detaches; the run continues.
     """
     try:
-        outcome = _render_until_done(session, run)
+        with _select_renderer(session.output, _title(run)) as renderer:
+            outcome = RunOutcome(run, _render_until_done(session, run, renderer))
     except KeyboardInterrupt:
         _print_detach_notice(session.output, run)
         raise
@@ -46,46 +68,48 @@ def follow_run(session: CliSession, run: dict[str, Any]) -> RunOutcome:
             session.output.print_json(outcome.document())
         elif commit := format_commit(outcome.progress):
             session.output.print_note(f"{_title(run)}: deployment of commit {commit}: {outcome.progress['status']}")
-        for leftover in outcome.progress.get("rollback_leftovers", ()):
+        for leftover in outcome.progress["rollback_leftovers"]:
             session.output.print_note(f"not rolled back: {leftover}", style="yellow")
-        if run.get("url") and not session.output.json:
+        if run["url"] and not session.output.json:
             session.output.print_note(_describe_temporal_link(session, run))
         raise error
     return outcome
 
 
-def format_commit(progress: dict[str, Any]) -> str:
+def print_addresses_and_notes(output: ConsoleOutput, outcome: RunOutcome) -> None:
+    """Print the addresses that a change has published, and its notes."""
+    if change := outcome.change:
+        for component, address in change["addresses"].items():
+            output.print_text(f"  {component}  {format_published_address(address, change['on_all_interfaces'])}")
+    for note in outcome.notes:
+        output.print_plan_note(note)
+
+
+def format_commit(progress: schemas.DeploymentProgress | None) -> str:
     """Return the abbreviated commit of a deployment, or "" if it has none."""
-    return str(progress.get("commit", ""))[:12]
+    return progress["commit"][:12] if progress else ""
 
 
-def _render_until_done(session: CliSession, run: dict[str, Any]) -> RunOutcome:
-    with _select_renderer(session.output, _title(run)) as renderer:
-        for name, data in _stream_events(session, run):
-            if name == "done":
-                renderer.draw(data["progress"])
-                return RunOutcome(run, data["progress"], data.get("result"))
-            renderer.draw(data)
-    raise NodeUnreachable(
-        "The progress stream ended before the run finished.", where=str(run["follow"]), hint=_inspect_hint(run)
-    )
-
-
-def wait_for_run(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
+def wait_for_run(session: CliSession, run: schemas.RunAccepted) -> schemas.DeploymentProgress:
     """Wait for a run without showing anything, and return its final progress. Raises `NodeUnreachable`."""
-    for kind, data in _stream_events(session, run):
-        if kind == "done":
-            return dict(data["progress"])
+    return _render_until_done(session, run, ProgressRenderer())["progress"]
+
+
+def _render_until_done(session: CliSession, run: schemas.RunAccepted, renderer: "ProgressRenderer") -> schemas.RunEnd:
+    events = stream_with_reconnect(
+        session, lambda: session.client.follow("runs", run["workflow_id"], run["run_id"], "events")
+    )
+    for event in events:
+        if event["event"] == "done":
+            renderer.draw(event["data"]["progress"])
+            return event["data"]
+        renderer.draw(event["data"])
     raise NodeUnreachable(
-        "The progress stream ended before the run finished.", where=str(run["follow"]), hint=_inspect_hint(run)
+        "The progress stream ended before the run finished.", where=run["follow"], hint=_inspect_hint(run)
     )
 
 
-def _stream_events(session: CliSession, run: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    return stream_with_reconnect(session, lambda: session.client.follow(*_path(run), "events"))
-
-
-def stream_with_reconnect(session: CliSession, connect: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+def stream_with_reconnect(session: CliSession, connect: Callable[[], Iterator[T]]) -> Iterator[T]:
     """Yield a run's updates, reconnecting for up to a minute, because a restarted node resumes the run."""
     lost_at = 0.0
     while True:
@@ -103,19 +127,15 @@ def stream_with_reconnect(session: CliSession, connect: Callable[[], Iterator[An
             time.sleep(_RECONNECT_DELAY_S)
 
 
-def _title(run: dict[str, Any]) -> str:
+def _title(run: schemas.RunAccepted) -> str:
     """Return a run's title: `change.shop` -> `shop`, `import.shop.main` -> `import shop`."""
-    kind, app, *_ = str(run["workflow_id"]).split(".")
+    kind, app, *_ = run["workflow_id"].split(".")
     return app if kind == "change" else f"{kind} {app}"
 
 
-def _path(run: dict[str, Any]) -> list[str]:
-    return [unquote(part) for part in str(run["follow"]).removeprefix("/api/v1/").split("/")]
-
-
 def _outcome_error(outcome: RunOutcome) -> IarnetError | None:
-    status = str(outcome.progress.get("status"))
-    if failure := outcome.progress.get("failure"):
+    status = outcome.progress["status"]
+    if failure := outcome.progress["failure"]:
         return error_from_details(failure)
     if status == "cancelled":
         return Cancelled(
@@ -128,13 +148,13 @@ def _outcome_error(outcome: RunOutcome) -> IarnetError | None:
     )
 
 
-def _inspect_hint(run: dict[str, Any]) -> str:
-    if run.get("url"):
+def _inspect_hint(run: schemas.RunAccepted) -> str:
+    if run["url"]:
         return f"Open the run in Temporal with `iarnet node temporal ui {run['workflow_id']} {run['run_id']}`."
     return "See `iarnet apps events APP` for details."
 
 
-def _describe_temporal_link(session: CliSession, run: dict[str, Any]) -> str:
+def _describe_temporal_link(session: CliSession, run: schemas.RunAccepted) -> str:
     """Return a run's sign-in link on a terminal. Other output may end up in a log, so it gets only the command."""
     if session.output.live:
         with suppress(IarnetError):
@@ -143,8 +163,8 @@ def _describe_temporal_link(session: CliSession, run: dict[str, Any]) -> str:
     return _inspect_hint(run)
 
 
-def _print_detach_notice(output: ConsoleOutput, run: dict[str, Any]) -> None:
-    app = str(run["workflow_id"]).split(".")[1]
+def _print_detach_notice(output: ConsoleOutput, run: schemas.RunAccepted) -> None:
+    app = run["workflow_id"].split(".")[1]
     output.print_note(f"\nDetached. {run['workflow_id']} continues in the background.", style="yellow")
     output.print_note(f"  follow it:  iarnet apps events {app} -f")
     output.print_note(f"  cancel it:  iarnet deployments cancel {app}")
@@ -153,7 +173,7 @@ def _print_detach_notice(output: ConsoleOutput, run: dict[str, Any]) -> None:
 class ProgressRenderer:
     """Base progress renderer. It prints nothing, which is what `--json` needs."""
 
-    def draw(self, progress: dict[str, Any]) -> None:
+    def draw(self, progress: schemas.DeploymentProgress) -> None:
         """Display a progress update."""
         pass
 
@@ -166,7 +186,7 @@ class LineProgressRenderer(ProgressRenderer):
     title: str
     seen: dict[str, tuple[str, str]] = field(default_factory=dict)
 
-    def draw(self, progress: dict[str, Any]) -> None:
+    def draw(self, progress: schemas.DeploymentProgress) -> None:
         """Print what changed. The run's final status comes after those of its components."""
         finished = progress["status"] != "running"
         if not finished:
@@ -188,9 +208,11 @@ class LiveTableRenderer(ProgressRenderer):
 
     title: str
     started: float
-    progress: dict[str, Any] = field(default_factory=lambda: {"status": "running", "components": ()})
+    progress: schemas.DeploymentProgress = field(
+        default_factory=lambda: schemas.DeploymentProgress(app="", status="running", step="", components=[])
+    )
 
-    def draw(self, progress: dict[str, Any]) -> None:
+    def draw(self, progress: schemas.DeploymentProgress) -> None:
         """Store the update for the next redraw."""
         self.progress = progress
 
@@ -206,15 +228,15 @@ class LiveTableRenderer(ProgressRenderer):
         return Group(head, build_table(("component", "phase", "provider", "details"), rows)) if rows else head
 
 
-def _describe_state(progress: dict[str, Any]) -> str:
+def _describe_state(progress: schemas.DeploymentProgress) -> str:
     """Return the current step of a run, such as "stopping", or its status if it has no step or has ended."""
-    step = progress.get("step") if progress["status"] == "running" else ""
+    step = progress["step"] if progress["status"] == "running" else ""
     return replace_control_characters(step or progress["status"])
 
 
-def _format_detail(row: dict[str, Any]) -> Text:
+def _format_detail(row: schemas.ComponentProgress) -> Text:
     """Return a component's detail or last build line, truncated to the available width."""
-    return Text(replace_control_characters(row.get("output") or row["detail"]), no_wrap=True, overflow="ellipsis")
+    return Text(replace_control_characters(row["output"] or row["detail"]), no_wrap=True, overflow="ellipsis")
 
 
 @contextmanager

@@ -1,10 +1,10 @@
 """The access token of a context's session, which is renewed when it expires."""
 
 import time
-from typing import Any
 
 from iarnet.cli.client import ApiClient
 from iarnet.cli.contexts import ContextFile, StoredCredential
+from iarnet.cli.rest import schemas
 from iarnet.errors import Unauthorized
 
 _REFRESH_AFTER_SHARE = 0.9
@@ -51,7 +51,7 @@ class SessionTokens:
         return Unauthorized("The session has ended.", where=self._anonymous.address, hint=hint)
 
 
-def create_session_credential(pair: dict[str, Any]) -> StoredCredential:
+def create_session_credential(pair: schemas.TokenPair) -> StoredCredential:
     """Convert the response of a sign-in or refresh. Its lifetime is relative, so the clocks need not agree."""
     return StoredCredential(
         username=pair["username"],

@@ -9,13 +9,14 @@ from urllib.parse import parse_qsl, urlsplit
 
 from iarnet.cli.client import ApiClient
 from iarnet.cli.output import ConsoleOutput
+from iarnet.cli.rest import schemas
 from iarnet.errors import InvalidInput, Unauthorized
 
 _TIMEOUT_S = 300.0
 _PAGE = b"You can close this page and return to the terminal.\n"
 
 
-def sign_in_with_browser(client: ApiClient, output: ConsoleOutput, *, open_browser: bool) -> dict[str, Any]:
+def sign_in_with_browser(client: ApiClient, output: ConsoleOutput, *, open_browser: bool) -> schemas.TokenPair:
     """Return the tokens of a new session. The code that the browser returns with is useless without the verifier.
 
     Raises:
@@ -43,10 +44,7 @@ def sign_in_with_browser(client: ApiClient, output: ConsoleOutput, *, open_brows
     if "code" not in result:
         hint = "Run `iarnet login --sso` again."
         raise Unauthorized(f"Single sign-on failed: {result['error'][:500]}", where=client.address, hint=hint)
-    pair: dict[str, Any] = client.call_auth(
-        "POST", "oidc", "token", body={"code": result["code"], "verifier": started["verifier"]}
-    )
-    return pair
+    return client.call_auth("POST", "oidc", "token", body={"code": result["code"], "verifier": started["verifier"]})
 
 
 def _create_handler(results: SimpleQueue[dict[str, str]]) -> type[BaseHTTPRequestHandler]:

@@ -5,8 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from queue import Empty, Queue, SimpleQueue
 from threading import Thread
-from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import IO, TYPE_CHECKING, NamedTuple, TypeVar
 
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields
 from iarnet.errors import IarnetError, NodeUnreachable
@@ -30,7 +31,7 @@ class TaskEvent(NamedTuple):
 
     task_id: str
     name: str
-    data: dict[str, Any]
+    data: schemas.TaskLogLine | schemas.Task
 
 
 class TaskClient:
@@ -110,12 +111,12 @@ class TaskClient:
     def _read_stream(self, task_id: str, emit: Callable[[TaskEvent], None], after: int) -> None:
         def read(client: "ApiClient") -> None:
             nonlocal after
-            for name, data in client.follow("tasks", task_id, "logs", follow=True, after=after):
+            for event in client.follow("tasks", task_id, "logs", follow=True, after=after):
                 self._failing_since = None
-                emit(TaskEvent(task_id, name, data))
-                if name == "log":
-                    after = data["offset"]
-                elif data["finished_at"]:
+                emit(TaskEvent(task_id, event["event"], event["data"]))
+                if event["event"] == "log":
+                    after = event["data"]["offset"]
+                elif event["data"]["finished_at"]:
                     return
             raise NodeUnreachable("The node closed the stream.", where=client.address)
 

@@ -63,5 +63,4 @@ def merge_fields(*layers: Mapping[str, Any]) -> SpecFields:
 
 def render_template(session: CliSession, name: str, parameters: Mapping[str, str]) -> SpecFields:
     """Return the fields of a stored template with its parameters filled in. Raises the node's error."""
-    fields: SpecFields = session.client.post("task-templates", name, "render", body={"parameters": parameters})
-    return fields
+    return dict(session.client.post("task-templates", name, "render", body={"parameters": parameters}))

@@ -3,9 +3,9 @@
 import json
 import sys
 from collections.abc import Sequence
-from typing import Any
 
 from iarnet.cli.output import ConsoleOutput, replace_control_characters
+from iarnet.cli.rest import schemas
 from iarnet.cli.task_client import TaskEvent
 from iarnet.models.listen_address import ALL_INTERFACES
 from iarnet.models.quantity import format_size
@@ -29,18 +29,18 @@ class TaskPrinter:
 
     def print_event(self, event: TaskEvent) -> None:
         """Print a line of output or a change of state."""
-        if event.name == "log":
+        if "offset" in event.data:
             self._report_dropped_output(event.task_id, event.data)
         else:
             self.tasks[event.task_id] = Task.model_validate(event.data, extra="ignore")
         if self._output.json:
             self._output.print_json_line({"event": event.name, "task_id": event.task_id, **event.data})
-        elif event.name == "log":
+        elif "offset" in event.data:
             self._print_line(event.task_id, event.data)
         else:
             self._print_progress(self.tasks[event.task_id])
 
-    def _report_dropped_output(self, task_id: str, line: dict[str, Any]) -> None:
+    def _report_dropped_output(self, task_id: str, line: schemas.TaskLogLine) -> None:
         dropped = compute_start_offset(line) - self._offsets[task_id]
         self._offsets[task_id] = line["offset"]
         if dropped > 0 and self._output.json:
@@ -49,7 +49,7 @@ class TaskPrinter:
             note = f"{format_size(dropped)}B of output were dropped here, because the log exceeds tasks.max_log_size."
             self._output.print_note(self._prefixes[task_id] + note, style="yellow")
 
-    def _print_line(self, task_id: str, line: dict[str, Any]) -> None:
+    def _print_line(self, task_id: str, line: schemas.TaskLogLine) -> None:
         stream = sys.stderr if line["stream"] == "stderr" else sys.stdout
         text = replace_control_characters(line["text"]) if stream.isatty() else line["text"]
         stream.write(f"{self._prefixes[task_id]}{text}\n")
@@ -70,7 +70,7 @@ class TaskPrinter:
             self._output.print_note(prefix + task.message, style="yellow")
 
 
-def compute_start_offset(line: dict[str, Any]) -> int:
+def compute_start_offset(line: schemas.TaskLogLine) -> int:
     """Return the offset at which a `TaskLogLine` begins, which is that of the line before it."""
     return int(line["offset"]) - len(line["text"].encode(errors="replace")) - 1
 

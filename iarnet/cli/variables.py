@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterable, Sequence
 from io import StringIO
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, TypedDict
 
 import typer
 
@@ -42,13 +42,21 @@ ComposeFileOption = Annotated[
 ]
 
 
+class VariableFields(TypedDict, total=False):
+    """The fields of a request that set variables and select Compose files."""
+
+    env: dict[str, str]
+    secret_env: dict[str, str]
+    compose_files: Sequence[str]
+
+
 def parse_variable_options(
     session: CliSession,
     env: Sequence[str] | None,
     env_files: Sequence[str] | None,
     secret_env_files: Sequence[str] | None,
     compose_files: Sequence[str] | None,
-) -> dict[str, Any]:
+) -> VariableFields:
     """Convert the options to the request fields `env`, `secret_env` and `compose_files`, omitting empty ones.
 
     `--env` takes precedence over secret files, and those over plain files.
@@ -61,8 +69,14 @@ def parse_variable_options(
     assigned = parse_assignments(env or (), "--env")
     secret = {k: v for k, v in read_env_files(session, secret_env_files or ()).items() if k not in assigned}
     plain = {k: v for k, v in read_env_files(session, env_files or ()).items() if k not in secret} | assigned
-    fields = {"env": plain, "secret_env": secret, "compose_files": compose_files}
-    return {name: value for name, value in fields.items() if value}
+    fields: VariableFields = {}
+    if plain:
+        fields["env"] = plain
+    if secret:
+        fields["secret_env"] = secret
+    if compose_files:
+        fields["compose_files"] = compose_files
+    return fields
 
 
 def parse_assignments(texts: Sequence[str], where: str) -> dict[str, str]:

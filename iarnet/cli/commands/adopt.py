@@ -1,9 +1,10 @@
 """The `adopt` command."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 
 _COLUMNS = ("application", "origin", "controller", "revision", "adoptable")
@@ -42,6 +43,6 @@ def list_adoptable_apps(ctx: typer.Context) -> None:
         session.output.print_table(_COLUMNS, map(_row, found["apps"]))
 
 
-def _row(app: dict[str, Any]) -> tuple[str, ...]:
+def _row(app: schemas.AdoptableApp) -> tuple[str, ...]:
     adoptable = "yes" if app["is_adoptable"] else "no: its controller is running"
     return app["app"], app["origin"], app["controller"], str(app["revision"]), adoptable

@@ -1,11 +1,12 @@
 """The `alerts rules` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import ComponentOption
 from iarnet.cli.commands.alerts import AllProjectsOption, AppOption, format_scope, parse_seconds
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_uptime
@@ -75,7 +76,7 @@ def set_rule(
     """Create or replace a rule on a metric or on events."""
     session = get_session(ctx)
     durations = {"--for": duration, "--keep-firing": keep_firing, "--ttl": ttl}
-    options: dict[str, Any] = {"--metric": metric, "--above": above, "--below": below, "--anomaly": anomaly}
+    options: dict[str, object] = {"--metric": metric, "--above": above, "--below": below, "--anomaly": anomaly}
     options |= {"--deviations": deviations, "--event": event or None, "--resolved-by": resolved_by or None}
     options |= {option: parse_seconds(text, option) for option, text in durations.items() if text is not None}
     body = {"app": app, "component": component, "severity": severity, "description": description}
@@ -111,7 +112,7 @@ def _set_enabled(ctx: typer.Context, name: str, *, is_enabled: bool, all_project
     session.output.print_result(saved, f"{'Enabled' if is_enabled else 'Disabled'} the rule {name} in {scope}.")
 
 
-def _build_condition(given: dict[str, Any]) -> dict[str, Any]:
+def _build_condition(given: dict[str, object]) -> dict[str, object]:
     hint = "Pass --metric with --above, --below or --anomaly, or pass --event."
     if not given.keys() & {"--metric", "--event"}:
         raise InvalidInput("The rule has no condition.", where="--metric", hint=hint)
@@ -121,7 +122,9 @@ def _build_condition(given: dict[str, Any]) -> dict[str, Any]:
     return {"type": kind} | {_FIELDS[kind][option]: value for option, value in given.items()}
 
 
-def _format_condition(condition: dict[str, Any]) -> str:
+def _format_condition(
+    condition: schemas.AnomalyCondition | schemas.EventCondition | schemas.ThresholdCondition,
+) -> str:
     if condition["type"] == "event":
         until = f" until {' or '.join(condition['resolved_by'])}" if condition["resolved_by"] else ""
         return " or ".join(condition["events"]) + until

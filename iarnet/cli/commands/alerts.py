@@ -1,6 +1,6 @@
 """The `alerts` commands: alerts, silences and receivers."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -8,6 +8,7 @@ from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import ComponentOption, YesOption, confirm_action
 from iarnet.cli.commands.backups import format_time
 from iarnet.cli.commands.secrets import read_secret_value
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import parse_duration
@@ -150,12 +151,12 @@ def parse_seconds(text: str, where: str) -> float:
         raise InvalidInput(f"{where} {error}.", where=where, hint="Use a value such as 5m.") from error
 
 
-def format_scope(item: dict[str, Any]) -> str:
+def format_scope(item: schemas.AlertRule | schemas.ReceiverView | schemas.Silence) -> str:
     """Return the project of a rule, a silence or a receiver, or `(all)` for the node's."""
     return item["project"] or "(all)"
 
 
-def _format_alert(alert: dict[str, Any]) -> tuple[str, ...]:
+def _format_alert(alert: schemas.AlertView) -> tuple[str, ...]:
     target = alert["target"]
     path = "/".join(filter(None, (target["app"], target["component"])))
     return (

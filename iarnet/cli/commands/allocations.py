@@ -4,13 +4,14 @@ import math
 import re
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import DetachOption, parse_key_values
 from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.placement_options import require_policy, require_price
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import merge_fields, parse_quantity
 from iarnet.cli.task_run import IdempotencyKeyOption
@@ -186,7 +187,7 @@ def _parse_seconds(text: str | None, option: str) -> float | None:
         raise InvalidInput(f"{option} {error}.", where=option, hint="Use a duration such as 90s or 2h.") from None
 
 
-def _wait_until_active(session: CliSession, allocation: dict[str, Any]) -> dict[str, Any]:
+def _wait_until_active(session: CliSession, allocation: schemas.ResourceAllocation) -> schemas.ResourceAllocation:
     id, shown, wait_s = allocation["allocation_id"], "", 1
     while allocation["status"] == "pending":
         if allocation["message"] != shown and not session.output.json:
@@ -201,12 +202,12 @@ def _wait_until_active(session: CliSession, allocation: dict[str, Any]) -> dict[
     return allocation
 
 
-def _print_allocation(session: CliSession, allocation: dict[str, Any]) -> None:
+def _print_allocation(session: CliSession, allocation: schemas.ResourceAllocation) -> None:
     facts = (f"{label + ':':<12}{to_single_line(text)}" for label, text in _list_facts(allocation) if text)
     session.output.print_result(allocation, "\n".join(facts))
 
 
-def _list_facts(allocation: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def _list_facts(allocation: schemas.ResourceAllocation) -> Iterator[tuple[str, str]]:
     yield from (("ID", allocation["allocation_id"]), ("Name", allocation["name"] or ""))
     yield from (("Status", allocation["status"]), ("Reason", allocation["message"]))
     if error := allocation["error"]:
@@ -225,7 +226,7 @@ def _list_facts(allocation: dict[str, Any]) -> Iterator[tuple[str, str]]:
     )
 
 
-def _format_resources(allocation: dict[str, Any]) -> str:
+def _format_resources(allocation: schemas.ResourceAllocation) -> str:
     held = allocation["allocated_resources"]
     amounts = {
         "cpu": f"{held['cpu_cores']:g}",

@@ -3,7 +3,7 @@
 import asyncio
 import tempfile
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -17,10 +17,12 @@ from iarnet.cli.variables import (
     EnvFileOption,
     EnvOption,
     SecretEnvFileOption,
+    VariableFields,
     parse_variable_options,
 )
 from iarnet.errors import NodeUnreachable, NotFound
 from iarnet.models.analysis import Analysis, format_location
+from iarnet.models.component import Component
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.source import GitSource
 from iarnet.models.variables import create_placeholder_references, with_compose_files
@@ -77,10 +79,10 @@ def analyze(
     return _print_analysis(session, found, explain)
 
 
-def _analyze_app(session: CliSession, app: str, variables: dict[str, Any]) -> Analysis:
+def _analyze_app(session: CliSession, app: str, variables: VariableFields) -> Analysis:
     try:
-        result = follow_run(session, session.client.post("apps", app, "analyze", body=variables)).result or {}
-        digest = result.get("variables_digest")
+        result = follow_run(session, session.client.post("apps", app, "analyze", body=variables)).end["result"]
+        digest = result["variables_digest"] if result and "variables_digest" in result else None
         return parse_analysis(session.client.get("apps", app, "analysis", variables_digest=digest))
     except NotFound as error:
         if (session.cwd / app).is_dir():
@@ -89,7 +91,7 @@ def _analyze_app(session: CliSession, app: str, variables: dict[str, Any]) -> An
         raise
 
 
-def _analyze_repository(session: CliSession, git: GitSource, variables: dict[str, Any]) -> Analysis:
+def _analyze_repository(session: CliSession, git: GitSource, variables: VariableFields) -> Analysis:
     """Analyze on the node, which has the Git policy and credentials, or locally if no node is configured."""
     try:
         node = session.client
@@ -102,7 +104,7 @@ def _analyze_repository(session: CliSession, git: GitSource, variables: dict[str
 
 
 async def _analyze_directory(
-    session: CliSession, directory: Path, variables: dict[str, Any], *, ref: str, subdir: str, work_tree: bool
+    session: CliSession, directory: Path, variables: VariableFields, *, ref: str, subdir: str, work_tree: bool
 ) -> Analysis:
     top = next((p for p in (directory, *directory.parents) if _is_repository(p)), None)
     if top is None or work_tree:
@@ -119,7 +121,7 @@ def _is_repository(directory: Path) -> bool:
 
 
 async def _fetch_and_analyze(
-    session: CliSession, git: GitSource, variables: dict[str, Any], *, allow_file: bool
+    session: CliSession, git: GitSource, variables: VariableFields, *, allow_file: bool
 ) -> Analysis:
     # Imported lazily: GitPython is slow to load.
     from iarnet.sources.git import GitFetchLimits, GitSourceStore
@@ -141,7 +143,7 @@ async def _fetch_and_analyze(
         return _run_analyzer(tree.subtree(git.subdir) if git.subdir else tree, variables)
 
 
-def _run_analyzer(tree: SourceTree, variables: dict[str, Any]) -> Analysis:
+def _run_analyzer(tree: SourceTree, variables: VariableFields) -> Analysis:
     from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
     from iarnet.analysis.engine import analyze as analyze_tree
 
@@ -183,14 +185,14 @@ def _print_analysis(session: CliSession, found: Analysis, explain: bool) -> None
         session.output.print_table(("fact", "value", "location", "confidence", "detector"), facts)
 
 
-def _format_source(component: Any) -> str:
+def _format_source(component: Component) -> str:
     if component.image:
         return str(component.image)
     build = component.build
     return f"{build.dockerfile}" if build and build.dockerfile else f"{component.root} (generated)"
 
 
-def _format_ports(component: Any) -> str:
+def _format_ports(component: Component) -> str:
     return ", ".join(f"{p.port}/{p.protocol}" + ("*" if p.publish != "no" else "") for p in component.ports)
 
 
@@ -198,7 +200,7 @@ def _format_dependencies(found: Analysis, name: str) -> str:
     return ", ".join(f"{e.to} ({e.condition})" for e in found.edges if e.from_ == name)
 
 
-def _format_resources(component: Any) -> str:
+def _format_resources(component: Component) -> str:
     return (
         f"{format_milli_units(component.resources.cpu_millis)} cores, {format_size(component.resources.memory_bytes)}"
     )

@@ -1,6 +1,6 @@
 """Commands that import, list, plan and inspect applications."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 from rich.text import Text
@@ -27,6 +27,7 @@ from iarnet.cli.output import colorize_status, prefix_with_component_name, repla
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.published_addresses import format_published_address
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.cli.variables import (
@@ -59,14 +60,14 @@ def import_app(
     run = start_import(session, url, name=name, ref=ref, credential=credential, subdir=subdir)
     outcome = follow_run(session, run)
     warn_about_uncommitted_changes(session, run["app"])
-    commit = (outcome.result or {}).get("commit", "")
+    commit = outcome.commit
     text = f"Imported {run['app']} at {commit[:12]}. Deploy it with `iarnet deploy {run['app']}`."
     session.output.print_result(outcome.document(), text)
 
 
 def start_import(
     session: CliSession, url: str, *, name: str | None, ref: str, credential: str | None, subdir: str
-) -> dict[str, Any]:
+) -> schemas.AppAccepted:
     """Create an application and return the node's response, with the `app` name and the import run."""
     body = {
         "url": to_repository_url(url, session.cwd),
@@ -75,8 +76,7 @@ def start_import(
         "credential": credential,
         "subdir": subdir,
     }
-    started: dict[str, Any] = session.client.post("apps", body=body)
-    return started
+    return session.client.post("apps", body=body)
 
 
 def list_apps(
@@ -144,7 +144,8 @@ def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     _print_domains(session, domains)
     _print_warnings(session, found["warnings"])
     _print_missing_backups(session, missing)
-    _print_deployment_problems(session, app, found["deployment"] or {})
+    if found["deployment"]:
+        _print_deployment_problems(session, app, found["deployment"])
     return None
 
 
@@ -172,7 +173,7 @@ def show_deployment(
     session.output.print_text(
         f"{found['id']}  {found['cause']} {found['status']}  r{found['revision']}  by {found['actor']}"
     )
-    components = (found["progress"] or {}).get("components", ())
+    components = found["progress"]["components"] if found["progress"] else []
     if rows := [(each["component"], colorize_status(each["phase"]), each["detail"]) for each in components]:
         session.output.print_table(("component", "phase", "detail"), rows)
     return _print_deployment_problems(session, found["app"], found, title="deployment")
@@ -222,7 +223,7 @@ def show_plan(
             _OPERATION_LABELS.get(o["kind"], o["kind"]),
             o["component"],
             o["provider_id"],
-            o["instance"] or (o["build"] or o).get("image", ""),
+            o["instance"] or (o["build"] or o)["image"],
             o["reason"],
         )
         for o in found["operations"]
@@ -243,8 +244,8 @@ def show_plan(
     return None
 
 
-def _print_status_header(session: CliSession, found: dict[str, Any]) -> None:
-    change = _format_last_deployment(found)
+def _print_status_header(session: CliSession, found: schemas.AppView) -> None:
+    change, last = _format_last_deployment(found), found["deployment"]
     session.output.out.print(
         Text.assemble(
             (found["name"], "bold"),
@@ -252,13 +253,13 @@ def _print_status_header(session: CliSession, found: dict[str, Any]) -> None:
             colorize_status(found["status"]),
             f"  r{found['revision']}  " if found["revision"] else "  ",
         )
-        + Text.assemble(*(("last deployment: ", change, f" ({found['deployment']['actor']})  ") if change else ()))
+        + Text.assemble(*(("last deployment: ", change, f" ({last['actor']})  ") if change and last else ()))
         + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
     )
 
 
-def _print_overload(session: CliSession, apps: list[dict[str, Any]]) -> None:
-    if any(app.get("is_node_overloaded") for app in apps):
+def _print_overload(session: CliSession, apps: list[schemas.AppView]) -> None:
+    if any(app["is_node_overloaded"] for app in apps):
         session.output.print_text(
             "warning: The node is overloaded: it waits for CPU time, so changes and failure detection are slow. "
             "Reduce the load on its machine, or raise its CPU limit.",
@@ -266,7 +267,7 @@ def _print_overload(session: CliSession, apps: list[dict[str, Any]]) -> None:
         )
 
 
-def _print_missing_backups(session: CliSession, missing: list[dict[str, Any]]) -> None:
+def _print_missing_backups(session: CliSession, missing: list[schemas.MissingBackup]) -> None:
     for each in missing:
         name = each["name"]
         data = f"the resource {name}" if each["is_resource"] else f"the data in {', '.join(each['volumes'])}"
@@ -276,9 +277,11 @@ def _print_missing_backups(session: CliSession, missing: list[dict[str, Any]]) -
         )
 
 
-def _print_components(session: CliSession, components: list[dict[str, Any]], usage: list[dict[str, Any]]) -> None:
+def _print_components(
+    session: CliSession, components: list[schemas.ComponentView], usage: list[schemas.InstanceUsage]
+) -> None:
     show_traffic = any(has_recent_traffic(c) for c in components)
-    show_storage = any(c.get("storage_bytes") is not None for c in components)
+    show_storage = any(c["storage_bytes"] is not None for c in components)
     rows = [
         (
             c["name"],
@@ -311,14 +314,14 @@ def _print_components(session: CliSession, components: list[dict[str, Any]], usa
         session.output.print_table(columns, rows)
 
 
-def _format_storage(component: dict[str, Any]) -> str:
+def _format_storage(component: schemas.ComponentView) -> str:
     if (used := component["storage_bytes"]) is None:
         return "-"
     request = component["resources"]["storage_bytes"] * component["replicas"]
     return f"{format_size(used)} of {format_size(request)}" if request else format_size(used)
 
 
-def _print_domains(session: CliSession, domains: list[dict[str, Any]]) -> None:
+def _print_domains(session: CliSession, domains: list[schemas.DomainView]) -> None:
     for domain in domains:
         target = domain["redirect_to"] or domain["component"]
         problem = domain["problem"] or domain["warning"]
@@ -332,9 +335,9 @@ def _print_domains(session: CliSession, domains: list[dict[str, Any]]) -> None:
 
 
 def _print_deployment_problems(
-    session: CliSession, app: str, deployment: dict[str, Any], *, title: str = "last deployment"
+    session: CliSession, app: str, deployment: schemas.Deployment, *, title: str = "last deployment"
 ) -> None:
-    failure = deployment.get("failure")
+    failure = deployment["failure"]
     if failure:
         summary = prefix_with_component_name(failure["component"], failure["message"])
         session.output.print_text(f"{title} failed: {summary}  [{failure['code']}]", style="red")
@@ -345,11 +348,11 @@ def _print_deployment_problems(
         for line in failure["log"][-_STATUS_LOG_LINES:]:
             session.output.print_text(f"  | {line}", style="dim")
         session.output.print_text(f"  hint: {failure['hint'] or f'Fix the cause, then run `iarnet retry {app}`.'}")
-    for leftover in (deployment.get("progress") or {}).get("rollback_leftovers", ()):
+    for leftover in deployment["progress"]["rollback_leftovers"] if deployment["progress"] else ():
         session.output.print_text(f"not rolled back: {leftover}", style="yellow")
 
 
-def _print_placement(session: CliSession, assignments: list[dict[str, Any]]) -> None:
+def _print_placement(session: CliSession, assignments: list[schemas.ProviderAssignment]) -> None:
     """Print where each component runs and why other providers were rejected, if there was a choice."""
     if all(len(a["scores"]) + len(a["rejections"]) <= 1 and not a["replica_providers"] for a in assignments):
         return
@@ -362,7 +365,7 @@ def _print_placement(session: CliSession, assignments: list[dict[str, Any]]) -> 
         session.output.print_table(("rejected provider", "filter", "reason"), list(rejections))
 
 
-def _format_providers(assignment: dict[str, Any]) -> str:
+def _format_providers(assignment: schemas.ProviderAssignment) -> str:
     return ", ".join(assignment["replica_providers"] or [assignment["provider_id"]])
 
 
@@ -394,9 +397,9 @@ def _print_deployments(session: CliSession, app: str | None) -> None:
             d["actor"],
             colorize_status(d["status"]),
             f"r{d['revision']}",
-            format_commit(d["progress"] or {}),
+            format_commit(d["progress"]),
             d["started_at"],
-            (d["failure"] or {}).get("message", ""),
+            d["failure"]["message"] if d["failure"] else "",
         )
         for d in found["deployments"]
     ]
@@ -405,32 +408,31 @@ def _print_deployments(session: CliSession, app: str | None) -> None:
     )
 
 
-def _log_command(app: str, failure: dict[str, Any]) -> str:
+def _log_command(app: str, failure: schemas.DeploymentFailure) -> str:
     if failure["code"] == "BuildFailed":
         return f"iarnet logs {app} -c {failure['component']} --build"
     return f"iarnet logs {app}"
 
 
-def _format_replicas(component: dict[str, Any]) -> str:
+def _format_replicas(component: schemas.ComponentView) -> str:
     running = sum(i["state"] == "running" for i in component["instances"])
     return f"{running}/{component['replicas']}"
 
 
-def _format_lifetime(instances: list[dict[str, Any]]) -> tuple[str, str]:
+def _format_lifetime(instances: list[schemas.InstanceUsage]) -> tuple[str, str]:
     """Format the shortest uptime and the total restarts of a component's instances."""
     return format_instance_uptime(instances), str(sum(i["restarts"] for i in instances)) if instances else ""
 
 
-def has_recent_traffic(item: dict[str, Any]) -> bool:
+def has_recent_traffic(item: schemas.ComponentView | schemas.RouteView) -> bool:
     """Return whether a component or route received requests in the last minute."""
     return bool(item["traffic"] and item["traffic"]["requests_per_s"])
 
 
-def format_traffic(item: dict[str, Any]) -> tuple[str, ...]:
+def format_traffic(item: schemas.ComponentView | schemas.RouteView) -> tuple[str, ...]:
     """Format the last minute's traffic as table cells, such as `12.5/s`, `0.1%`, `8 ms`, `20 ms`."""
-    if not has_recent_traffic(item):
+    if not (traffic := item["traffic"]) or not has_recent_traffic(item):
         return ("",) * len(TRAFFIC_COLUMNS)
-    traffic = item["traffic"]
     return (
         f"{traffic['requests_per_s']:.3g}/s",
         f"{traffic['error_share']:.1%}",
@@ -443,7 +445,7 @@ def _format_ms(seconds: float | None) -> str:
     return "" if seconds is None else f"{seconds * 1000:.0f} ms" if seconds >= 0.01 else f"{seconds * 1000:.1f} ms"
 
 
-def _format_last_deployment(app: dict[str, Any]) -> Text:
+def _format_last_deployment(app: schemas.AppView) -> Text:
     """Format the last deployment, such as `deploy failed`. Empty while it runs: the status shows that."""
     last = app["deployment"]
     if last is None or last["status"] == "running":
@@ -451,18 +453,18 @@ def _format_last_deployment(app: dict[str, Any]) -> Text:
     return Text.assemble(f"{last['cause']} ", colorize_status(last["status"]))
 
 
-def _format_addresses(app: dict[str, Any]) -> str:
+def _format_addresses(app: schemas.AppView) -> str:
     return ", ".join(app["addresses"].values())
 
 
-def _print_warnings(session: CliSession, warnings: list[dict[str, Any]]) -> None:
+def _print_warnings(session: CliSession, warnings: list[schemas.AnalysisWarning]) -> None:
     for warning in warnings:
         session.output.print_text(
             f"{warning['severity']}: {warning['message']}{_format_location(warning)}", style="yellow"
         )
 
 
-def _format_location(warning: dict[str, Any]) -> str:
-    if not warning.get("file"):
+def _format_location(warning: schemas.AnalysisWarning) -> str:
+    if not warning["file"]:
         return ""
-    return f" ({warning['file']}" + (f":{warning['line']})" if warning.get("line") else ")")
+    return f" ({warning['file']}" + (f":{warning['line']})" if warning["line"] else ")")

@@ -1,16 +1,18 @@
 """The `audit` commands."""
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from iarnet.cli.arguments import parse_time
+from iarnet.cli.command_groups import Command
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 
@@ -104,7 +106,7 @@ def verify_records(
         session.output.print_note(f"The checkpoint covers only the first {expected.sequence}.", style="yellow")
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
+COMMANDS: dict[str, Command] = {
     "ls": list_records,
     "export": export_records,
     "checkpoint": print_checkpoint,
@@ -116,7 +118,7 @@ def _parse_period(since: str | None, until: str | None) -> dict[str, str]:
     return {name: parse_time(text, f"--{name}") for name, text in (("since", since), ("until", until)) if text}
 
 
-def _format_record(record: dict[str, Any]) -> list[Any]:
+def _format_record(record: schemas.AuditRecord) -> list[object]:
     time = datetime.fromisoformat(record["time"]).astimezone().strftime("%Y-%m-%d %H:%M:%S")
     target = f"{record['target_kind']} {record['target']}".strip()
     cells = (time, record["actor"], record["source"], record["project"], record["action"], target)

@@ -1,17 +1,22 @@
 """The `autoscale` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated, Literal
 
 import typer
 
 from iarnet.cli.arguments import AppArgument, ComponentArgument, validate_app_name, validate_component_name
 from iarnet.cli.command_groups import Command
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_uptime, parse_duration
 
 _COLUMNS = ("component", "replicas", "min", "max", "load/target", "condition")
-_METRICS = {"cpu_percent": ("cpu", "%"), "memory_percent": ("memory", "%"), "requests_per_s": ("requests", "/s")}
+_METRICS: dict[Literal["cpu_percent", "memory_percent", "requests_per_s"], tuple[str, str]] = {
+    "cpu_percent": ("cpu", "%"),
+    "memory_percent": ("memory", "%"),
+    "requests_per_s": ("requests", "/s"),
+}
 _SCHEDULE_HINT = 'Give a cron expression, a duration and a minimum, as in --schedule "0 8 * * 1-5;10h;4".'
 
 
@@ -55,9 +60,9 @@ def set_autoscaler(
     Options that are not given keep their values. A target of 0 and `--schedule none` remove the setting.
     """
     session = get_session(ctx)
-    path = ("apps", validate_app_name(app), "autoscalers")
+    validate_app_name(app)
     name = validate_component_name(component)
-    given: dict[str, Any] = {
+    given: dict[str, object] = {
         "min_replicas": minimum,
         "max_replicas": maximum,
         "cpu_percent": cpu,
@@ -68,12 +73,14 @@ def set_autoscaler(
         "schedules": [_parse_schedule(text) for text in schedule if text != "none"] if schedule else None,
         "predictive": predictive,
     }
-    existing = session.client.get(*path)["autoscalers"]
-    policy: dict[str, Any] = next((each["policy"] for each in existing if each["component"] == name), {})
+    existing = session.client.get("apps", app, "autoscalers")["autoscalers"]
+    policy: dict[str, object] = next((dict(each["policy"]) for each in existing if each["component"] == name), {})
     policy |= {field: value for field, value in given.items() if value is not None}
     if "max_replicas" not in policy:
         raise InvalidInput("A new autoscaler needs a maximum.", where="--max", hint="Add an option such as --max 5.")
-    saved = session.client.put(*path, name, body=policy | {metric: policy.get(metric) or None for metric in _METRICS})
+    saved = session.client.put(
+        "apps", app, "autoscalers", name, body=policy | {metric: policy.get(metric) or None for metric in _METRICS}
+    )
     if session.output.json:
         return session.output.print_json(saved)
     return _print_autoscalers(session, [saved])
@@ -97,7 +104,7 @@ def _parse_seconds(text: str, option: str) -> int:
         raise InvalidInput(f"{option}: {error}", where=option, hint="Use a duration such as 90s or 5m.") from None
 
 
-def _parse_schedule(text: str) -> dict[str, Any]:
+def _parse_schedule(text: str) -> dict[str, object]:
     parts = [part.strip() for part in text.split(";")]
     if len(parts) not in (3, 4) or not (parts[2].isdecimal() and len(parts[2]) < 9):
         raise InvalidInput(f"{text[:80]!r} is not a schedule.", where="--schedule", hint=_SCHEDULE_HINT)
@@ -106,7 +113,7 @@ def _parse_schedule(text: str) -> dict[str, Any]:
     return {"cron": cron, "duration_s": duration_s, "min_replicas": int(replicas), "timezone": timezone}
 
 
-def _print_autoscalers(session: CliSession, autoscalers: list[dict[str, Any]]) -> None:
+def _print_autoscalers(session: CliSession, autoscalers: list[schemas.AutoscalerView]) -> None:
     session.output.print_table(_COLUMNS, map(_build_row, autoscalers))
     for each in autoscalers:
         session.output.print_text(f"{each['component']}: {each['status']['message']}")
@@ -115,7 +122,7 @@ def _print_autoscalers(session: CliSession, autoscalers: list[dict[str, Any]]) -
             session.output.print_text(f"{each['component']}: At least {schedule['min_replicas']} replicas {period}.")
 
 
-def _build_row(autoscaler: dict[str, Any]) -> tuple[Any, ...]:
+def _build_row(autoscaler: schemas.AutoscalerView) -> tuple[object, ...]:
     policy, status = autoscaler["policy"], autoscaler["status"]
     measured = {metric: f"{value:.1f}" for metric, value in status["metrics"].items()}
     targets = [

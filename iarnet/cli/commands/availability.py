@@ -2,10 +2,11 @@
 
 import math
 from datetime import datetime
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 import typer
 
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 
 _COLUMNS = ("by time", "worst case", "down", "unobserved", "stopped", "by requests", "failed requests")
@@ -24,14 +25,15 @@ def show_availability(ctx: typer.Context, app: _AppArgument = None, window: _Win
     unobserved time as downtime. A dash means that nothing was counted.
     """
     session = get_session(ctx)
-    found = session.client.get(*(("apps", app) if app else ()), "availability", window=window)
-    reports = [found] if app else found["apps"]
+    get = session.client.get
+    found = get("apps", app, "availability", window=window) if app else get("availability", window=window)
+    reports = found["apps"] if "apps" in found else [found]
     if session.output.json or not reports:
         return session.output.print_result(found, "No applications. Deploy one with `iarnet deploy URL`.")
     session.output.print_table(("app", *_COLUMNS), [(each["app"], *_format_cells(each)) for each in reports])
     incidents = [
         (datetime.fromisoformat(each["since"]).astimezone().strftime("%Y-%m-%d %H:%M"), *_format_cells(each))
-        for each in found.get("periods", ())
+        for each in (found["periods"] if "periods" in found else ())
         if each["down_s"] or each["unobserved_s"] >= 1 or each["failed_requests"]
     ]
     if incidents:
@@ -40,7 +42,7 @@ def show_availability(ctx: typer.Context, app: _AppArgument = None, window: _Win
     return None
 
 
-def _format_cells(found: dict[str, Any]) -> list[str]:
+def _format_cells(found: schemas.Availability) -> list[str]:
     from iarnet.models.quantity import format_uptime
 
     return [

@@ -1,11 +1,12 @@
 """The `backups targets` and `backups schedules ls` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name
 from iarnet.cli.commands.backups import TargetOption, format_time
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.project import DEFAULT_PROJECT
@@ -18,6 +19,8 @@ _NodeOption = Annotated[bool, typer.Option("--node", help="Of the node's own bac
 _SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps", "verifies")
 _SCHEDULE_FIELDS = ("every_hours", "at", "target", "verify_every_days")
 _OPEN_TIMEOUT_S = 900.0
+
+_Schedule = schemas.NodeScheduleView | schemas.BackupScheduleView
 
 
 def list_targets(ctx: typer.Context) -> None:
@@ -85,10 +88,7 @@ def list_schedules(ctx: typer.Context) -> None:
     """List backup schedules."""
     session = get_session(ctx)
     found = session.client.get("backup-schedules")
-    schedules = [
-        *({"app": "(node)", "verify_every_days": 0} | each for each in found["node_schedules"]),
-        *found["schedules"],
-    ]
+    schedules: list[_Schedule] = [*found["node_schedules"], *found["schedules"]]
     if session.output.json or not schedules:
         return session.output.print_result(found, "No schedules. Set one with `iarnet backups schedules set NAME`.")
     projects = [each["project"] for each in schedules]
@@ -137,37 +137,38 @@ def remove_schedule(
 
 
 def _save_schedule(
-    session: CliSession, name: str, *, node: bool, given: dict[str, Any], kept: dict[str, Any]
+    session: CliSession, name: str, *, node: bool, given: dict[str, object], kept: dict[str, object]
 ) -> None:
-    target = given.get("target")
+    target = str(given.get("target", ""))
     if node == bool(name) or (node and not target):
         hint = "Pass -a APP, or --node --target TARGET."
         raise InvalidInput("A schedule needs either a name, or --node with a target.", where="APP", hint=hint)
     current = _fetch_node_schedule(session, target) if node else _fetch_schedule(session, name)
-    body = {field: current[field] for field in _SCHEDULE_FIELDS if field in current} | given
-    body |= {"retention": current.get("retention", {}) | kept}
+    body = {field: value for field, value in (current or {}).items() if field in _SCHEDULE_FIELDS} | given
+    body |= {"retention": {**current["retention"], **kept} if current else kept}
     if node:
-        return _save_node_schedule(session, body.pop("target"), body)
+        del body["target"]
+        return _save_node_schedule(session, target, body)
     saved = session.client.put("backup-schedules", name, body=body)
     if session.output.json:
         return session.output.print_json(saved)
     return session.output.print_table(_SCHEDULE_COLUMNS, [_row(saved)])
 
 
-def _fetch_schedule(session: CliSession, name: str) -> dict[str, Any]:
-    return next(iter(session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]), {})
+def _fetch_schedule(session: CliSession, name: str) -> schemas.BackupScheduleView | None:
+    return next(iter(session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]), None)
 
 
-def _fetch_node_schedule(session: CliSession, target: str | None) -> dict[str, Any]:
+def _fetch_node_schedule(session: CliSession, target: str) -> schemas.NodeSchedule | None:
     # Unless a project is selected, the list has all projects, and the change applies to the default one.
     found = [each for each in session.client.get("backup-targets")["targets"] if each["name"] == target]
     found.sort(key=lambda each: each["project"] != DEFAULT_PROJECT)
-    return next((each["node_schedule"] or {} for each in found), {})
+    return next((each["node_schedule"] for each in found), None)
 
 
-def _save_node_schedule(session: CliSession, target: str, body: dict[str, Any]) -> None:
+def _save_node_schedule(session: CliSession, target: str, body: dict[str, object]) -> None:
     saved = session.client.put("backup-targets", target, "node-schedule", body=body, within_s=_OPEN_TIMEOUT_S)
-    if not body["enabled"]:
+    if not saved["node_schedule"] or not saved["node_schedule"]["enabled"]:
         return session.output.print_result(saved, f"The node is no longer backed up to {target}.")
     hours = saved["node_schedule"]["every_hours"]
     session.output.print_result(saved, f"Backed up the node to {target}. This is repeated every {hours} h.")
@@ -178,12 +179,13 @@ def _save_node_schedule(session: CliSession, target: str, body: dict[str, Any]) 
     )
 
 
-def _drop_unset(values: dict[str, Any]) -> dict[str, Any]:
+def _drop_unset(values: dict[str, object]) -> dict[str, object]:
     return {key: value for key, value in values.items() if value is not None}
 
 
-def _row(schedule: dict[str, Any]) -> tuple[str, ...]:
+def _row(schedule: _Schedule) -> tuple[str, ...]:
     keeps = ", ".join(f"{count} {rule}" for rule, count in schedule["retention"].items() if count)
     every = f"{schedule['every_hours']} h" if schedule["enabled"] else "off"
-    verifies = f"every {days} d" if (days := schedule["verify_every_days"]) else "never"
-    return (schedule["app"], every, format_time(schedule["next_due_at"]), schedule["target"], keeps, verifies)
+    name, days = (schedule["app"], schedule["verify_every_days"]) if "app" in schedule else ("(node)", 0)
+    verifies = f"every {days} d" if days else "never"
+    return (name, every, format_time(schedule["next_due_at"]), schedule["target"], keeps, verifies)

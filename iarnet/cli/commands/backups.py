@@ -2,7 +2,7 @@
 
 import time
 from contextlib import suppress
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -10,6 +10,7 @@ from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name, validate_component_name
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import wait_for_run
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Cancelled, ConfirmationRequired, IarnetError, NotFound, error_from_details
 
@@ -135,7 +136,7 @@ def restore_backup(
     configuration, secrets and bound resources.
     """
     session = get_session(ctx)
-    body: dict[str, Any] = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
+    body: dict[str, object] = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
     body |= {"safety_backup": safety_backup, "allow_damaged": allow_damaged}
     try:
         started = session.client.post("backups", backup, "restore", body=body)
@@ -186,7 +187,7 @@ def format_time(timestamp: str | None) -> str:
     return f"{timestamp[:10]} {timestamp[11:16]} UTC" if timestamp else "-"
 
 
-def _wait(session: CliSession, started: dict[str, Any], action: str) -> None:
+def _wait(session: CliSession, started: schemas.BackupRunAccepted, action: str) -> None:
     """Wait for a run, and raise the error that it failed with."""
     run, app = started["run"], started["app"]
     session.output.print_note(f"{action}. It continues after Ctrl+C; `iarnet deployments cancel {app}` cancels it.")
@@ -215,7 +216,7 @@ def _validate(components: list[str] | None) -> list[str]:
     return [validate_component_name(each) for each in components or ()]
 
 
-def _row(backup: dict[str, Any]) -> tuple[Any, ...]:
+def _row(backup: schemas.Backup) -> tuple[object, ...]:
     cause = backup["cause"] + (", imported" if backup["is_imported"] else "")
     return (
         *(backup["id"], backup["app"], format_time(backup["created_at"]), cause, backup["target"]),

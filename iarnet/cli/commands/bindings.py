@@ -1,7 +1,7 @@
 """The `resources` commands that bind resources to applications, and rotate their credentials."""
 
 from collections.abc import Callable
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -15,7 +15,8 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.resources import ResourceArgument, validate_resource_name
 from iarnet.cli.output import colorize_status
-from iarnet.cli.progress import follow_run
+from iarnet.cli.progress import RunOutcome, follow_run
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 
 
@@ -71,7 +72,7 @@ def bind_resource(
         "read_only": read_only,
     }
 
-    def describe(_: dict[str, Any]) -> str:
+    def describe(_: RunOutcome) -> str:
         listed = session.client.get("apps", app, "bindings")["bindings"]
         details = (f" It provides {_describe_effect(b)}. {b['message']}" for b in listed if b["resource"] == name)
         return f"Bound {name} to {app}.{next(details, '')}".strip()
@@ -93,8 +94,9 @@ def unbind_resource(
     No data is deleted. A running application is deployed again.
     """
     session = get_session(ctx)
-    path = ("apps", validate_app_name(app), "bindings", validate_resource_name(name))
-    run = session.client.delete(*path, restore_replaced=restore_replaced)
+    run = session.client.delete(
+        "apps", validate_app_name(app), "bindings", validate_resource_name(name), restore_replaced=restore_replaced
+    )
     _report(session, run, lambda _: f"Unbound {name} from {app}.", detach)
 
 
@@ -109,28 +111,29 @@ def rotate_credentials(
     question = f"Change the password of {validate_resource_name(name)}, and restart it and its applications?"
     confirm_action(session, question, yes=yes)
 
-    def describe(result: dict[str, Any]) -> str:
-        restarted = f" Restarted {', '.join(result['restarted'])}." if result.get("restarted") else ""
+    def describe(outcome: RunOutcome) -> str:
+        apps = result["restarted"] if (result := outcome.end["result"]) and "restarted" in result else []
+        restarted = f" Restarted {', '.join(apps)}." if apps else ""
         return f"Changed the password of {name}.{restarted}"
 
     _report(session, session.client.post("resources", name, "rotate"), describe, detach)
 
 
 def _report(
-    session: CliSession, run: dict[str, Any], describe: Callable[[dict[str, Any]], str], detach: bool
+    session: CliSession, run: schemas.RunAccepted, describe: Callable[[RunOutcome], str], detach: bool
 ) -> None:
     if detach:
         return session.output.print_result(run, f"Started {run['workflow_id']}.")
     outcome = follow_run(session, run)
     if session.output.json:
         return session.output.print_json(outcome.document())
-    session.output.print_text(describe(outcome.result or {}), style="green")
-    for note in (outcome.result or {}).get("notes", ()):
+    session.output.print_text(describe(outcome), style="green")
+    for note in outcome.notes:
         session.output.print_plan_note(note)
     return None
 
 
-def _describe_effect(binding: dict[str, Any]) -> str:
+def _describe_effect(binding: schemas.BindingStatus) -> str:
     mount = [f"{binding['path']}{' (read-only)' if binding['read_only'] else ''}"] if binding["path"] else []
     replaced = f" in place of {binding['replaces']}" if binding["replaces"] else ""
     return (", ".join((*mount, *binding["variables"])) or "a port") + replaced

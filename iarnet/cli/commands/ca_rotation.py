@@ -2,13 +2,14 @@
 
 import time
 from collections.abc import Sequence
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import ConfirmationRequired, InvalidInput, NodeUnreachable
 
@@ -16,7 +17,7 @@ from iarnet.errors import ConfirmationRequired, InvalidInput, NodeUnreachable
 _REQUEST_TIMEOUT_S = 240.0
 _SWITCH_TIMEOUT_S = 60.0
 _POLL_INTERVAL_S = 0.25
-_Node = dict[str, Any]
+_Node = schemas.RotationCandidate
 
 
 def rotate_authority(
@@ -59,7 +60,7 @@ def rotate_authority(
         _rotate(session, kept)
 
 
-def describe_recovery_key(status: dict[str, Any]) -> str:
+def describe_recovery_key(status: schemas.MembershipWithRecoveryKey) -> str:
     """Return the text that shows a new recovery key."""
     return (
         "Store this recovery key outside the nodes, for example in a password manager. It is shown only once, and "
@@ -81,7 +82,14 @@ def _select_members(
     """Show what happens to each known node, and return those to keep."""
     nodes = {node["id"]: node for node in session.client.get("network", "ca", "candidates")["candidates"]}
     for name, node_id in (text.split("=", 1) for text in keep if "=" in text):
-        nodes[node_id] = {"id": node_id, "name": name, "admin": False, "status": "unknown"}
+        nodes[node_id] = {
+            "id": node_id,
+            "name": name,
+            "admin": False,
+            "status": "unknown",
+            "needs_confirmation": False,
+            "lacks_recovery_key": False,
+        }
     kept = {_find_id(nodes, text.split("=", 1)[-1], "--keep") for text in keep}
     excluded = {_find_id(nodes, text, "--exclude") for text in exclude}
     if both := kept & excluded:
@@ -141,7 +149,7 @@ def _rotate(session: CliSession, kept: Sequence[_Node]) -> None:
             f"warning: These members trust the old CA until they reach an admin node: {', '.join(pending)}. If one "
             f"stays disconnected, run `iarnet network renew --from {status['join_address']}` on it."
         )
-    if lacking := [node["name"] for node in kept if node.get("lacks_recovery_key") and node["name"] in pending]:
+    if lacking := [node["name"] for node in kept if node["lacks_recovery_key"] and node["name"] in pending]:
         command = f"iarnet network rotate-ca --trust-recovery-key {status['recovery_public_key']}"
         lines.append(f"warning: First run `{command}` on {', '.join(lacking)}.")
     session.output.print_result(status, "\n".join(lines))

@@ -2,7 +2,7 @@
 
 import re
 from contextlib import suppress
-from typing import Annotated, Any
+from typing import Annotated, Literal
 
 import typer
 
@@ -34,8 +34,8 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.apps import start_import
 from iarnet.cli.overrides import parse_overrides
-from iarnet.cli.progress import follow_run, format_commit
-from iarnet.cli.published_addresses import format_published_address
+from iarnet.cli.progress import follow_run, format_commit, print_addresses_and_notes
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.suggestions import IMAGE_ADVICE
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
@@ -104,8 +104,8 @@ def deploy_app(
         "force_recreate": force_recreate,
     }
     if not is_app_name(app):
-        run = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)
-        app, body = run["app"], body | _follow_import(session, run)
+        created = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)
+        app, body = created["app"], body | _follow_import(session, created)
     elif ref or credential:
         run = session.client.post("apps", app, "import", body={"ref": ref or None, "credential": credential})
         body |= _follow_import(session, run)
@@ -260,12 +260,19 @@ def cancel_change(ctx: typer.Context, app: AppArgument) -> None:
     session.output.print_result(run, f"Cancelling {run['workflow_id']}. Check the result with `iarnet status {app}`.")
 
 
-def _follow_import(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
+def _follow_import(session: CliSession, run: schemas.RunAccepted) -> dict[str, object]:
     """Wait for an import, and return the request fields that deploy its commit."""
-    return {"fetch": False, "commit": (follow_run(session, run).result or {}).get("commit")}
+    return {"fetch": False, "commit": follow_run(session, run).commit or None}
 
 
-def _run_change(session: CliSession, app: str, verb: str, body: Any = None, *, detach: bool) -> None:
+def _run_change(
+    session: CliSession,
+    app: str,
+    verb: Literal["deploy", "retry", "rollback", "start", "stop", "restart", "scale"],
+    body: object = None,
+    *,
+    detach: bool,
+) -> None:
     """Start a change by posting to the application's `verb` route, and report its outcome."""
     run = session.client.post("apps", validate_app_name(app), verb, body=body)
     try:
@@ -278,7 +285,7 @@ def _run_change(session: CliSession, app: str, verb: str, body: Any = None, *, d
         _run_change(session, app, "retry", {"orphan_volumes": True, "fetch": False}, detach=detach)
 
 
-def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:
+def report_outcome(session: CliSession, app: str, verb: str, run: schemas.RunAccepted, *, detach: bool) -> None:
     """Follow a change unless `detach` is set, and print its result. Raises the error that it failed with."""
     if detach:
         return session.output.print_result(
@@ -296,18 +303,14 @@ def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any]
         raise
     if session.output.json:
         return session.output.print_json(outcome.document())
-    result = outcome.result or {}
-    duration = f" in {result['duration_s']:.1f} s" if result.get("duration_s") else ""
+    result = outcome.change
+    duration = f" in {result['duration_s']:.1f} s" if result and result["duration_s"] else ""
     commit = f" (commit {short})" if (short := format_commit(outcome.progress)) else ""
     session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}{commit}", style="green")
-    for component, address in result.get("addresses", {}).items():
-        session.output.print_text(f"  {component}  {format_published_address(address, result['on_all_interfaces'])}")
-    for note in result.get("notes", ()):
-        session.output.print_plan_note(note)
-    return None
+    return print_addresses_and_notes(session.output, outcome)
 
 
-def _repeat_keeping_containers(session: CliSession, app: str, verb: str) -> Any:
+def _repeat_keeping_containers(session: CliSession, app: str, verb: str) -> schemas.RunAccepted:
     if verb == "delete":
         return session.client.delete("apps", app, keep_containers=True)
     if verb == "stop":

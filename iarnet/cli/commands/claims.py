@@ -4,13 +4,14 @@ import re
 import time
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
 from iarnet.cli.commands.tasks import format_limits, format_workload, show_task_logs
 from iarnet.cli.output import to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import merge_fields
 from iarnet.cli.vm_options import parse_published_port
@@ -146,7 +147,7 @@ def _parse_duration_option(text: str | None, option: str) -> float | None:
         raise InvalidInput(f"{option} {error}.", where=option, hint="For example: 8h.") from None
 
 
-def _parse_claim(found: Any) -> Claim:
+def _parse_claim(found: schemas.Claim) -> Claim:
     return Claim.model_validate(found, extra="ignore")
 
 

@@ -2,7 +2,7 @@
 
 import sys
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -17,6 +17,7 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.changes import report_outcome
 from iarnet.cli.output import to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
 
@@ -51,7 +52,7 @@ def print_file(
     found = session.client.get("apps", validate_app_name(app), "files", "content", path=path, at=at)
     if session.output.json:
         return session.output.print_json(found)
-    if found["truncated"] or found["read_only"] in ("binary", "not-utf-8", "submodule"):
+    if found["text"] is None or found["truncated"] or found["read_only"] in ("binary", "not-utf-8", "submodule"):
         hint = "Read it from a clone of the repository."
         raise InvalidInput(f"{path!r} is not a UTF-8 text file of at most 512 KiB.", where=path, hint=hint)
     return _print_verbatim(session, found["text"])
@@ -68,7 +69,7 @@ def show_diff(
     found = session.client.get("apps", validate_app_name(app), "diff", unified=True, **{"from": old, "to": new})
     if session.output.json:
         return session.output.print_json(found)
-    _print_verbatim(session, found["unified"])
+    _print_verbatim(session, found["unified"] or "")
     if found["unified_truncated"]:
         session.output.print_note("The diff is truncated. Use Git on a clone to see all of it.", style="yellow")
     return None
@@ -173,17 +174,19 @@ def _read_edit(session: CliSession, argument: str) -> dict[str, str]:
         raise InvalidInput("The file is not UTF-8 text.", where=file or path, hint=hint) from error
 
 
-def _get_branch(session: CliSession, app: str) -> dict[str, Any]:
-    branch: dict[str, Any] = session.client.get("apps", validate_app_name(app), "edits")
+def _get_branch(session: CliSession, app: str) -> schemas.EditBranch:
+    branch = session.client.get("apps", validate_app_name(app), "edits")
     if branch["head"] is None:
         hint = f"Save a file with `iarnet apps code save -a {app} PATH --message TEXT`."
         raise NotFound(f"Application {app!r} has no edits.", where=app, hint=hint)
     return branch
 
 
-def _warn_if_outdated(session: CliSession, branch: dict[str, Any]) -> None:
+def _warn_if_outdated(session: CliSession, branch: schemas.EditBranch) -> None:
     if (
-        branch["latest"] not in (branch["base"], *(c["commit"] for c in branch["commits"]))
+        branch["base"]
+        and branch["latest"]
+        and branch["latest"] not in (branch["base"], *(c["commit"] for c in branch["commits"]))
         and not session.output.json
     ):
         session.output.print_note(

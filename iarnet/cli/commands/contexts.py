@@ -1,10 +1,10 @@
 """The `context` commands. Their model is imported lazily, because most commands need no context."""
 
-from collections.abc import Callable
 from typing import Annotated
 
 import typer
 
+from iarnet.cli.command_groups import Command
 from iarnet.cli.commands.login import CaFileOption, end_session
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
@@ -88,7 +88,7 @@ def remove_context(ctx: typer.Context, name: _NameArgument) -> None:
     session.output.print_result({"name": name, "removed": True}, f"Deleted the context {name}.{note}")
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
+COMMANDS: dict[str, Command] = {
     "ls": list_contexts,
     "use": use_context,
     "set": set_context,

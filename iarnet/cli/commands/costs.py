@@ -2,18 +2,19 @@
 
 import shlex
 import sys
-from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
-from typing import Annotated, Any
+from typing import Annotated, Literal
 
 import typer
 
+from iarnet.cli.command_groups import Command
 from iarnet.cli.output import to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 
-_AMOUNTS = {
+_AMOUNTS: dict[Literal["core_hours", "memory_gib_hours", "storage_gib_hours", "gpu_hours", "cost"], str] = {
     "core_hours": "core-hours",
     "memory_gib_hours": "memory GiB-hours",
     "storage_gib_hours": "storage GiB-hours",
@@ -147,7 +148,7 @@ def show_advice(ctx: typer.Context) -> None:
     return None
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
+COMMANDS: dict[str, Command] = {
     "ls": show_costs,
     "export": export_costs,
     "records": list_records,
@@ -184,23 +185,25 @@ def _parse_time(text: str | None, option: str) -> str | None:
     return time.replace(tzinfo=time.tzinfo or UTC).isoformat()
 
 
-def _format_subject(row: Mapping[str, Any], name: str) -> str:
+def _format_subject(row: schemas.CostRow | schemas.OwnerUsageRecord, name: str) -> str:
     named = {
+        **{key: row[key] for key in ("project", "kind", "title", "direction")},
+        "instance": row["instance"] if "instance" in row else None,
         "workload": row["workload"] or f"({row['kind']}s)",
         "provider": row["provider_id"],
         "peer": row["peer_name"] or row["peer_id"],
     }
-    return to_single_line((named[name] if name in named else row[name]) or "-")
+    return to_single_line(named[name] or "-")
 
 
-def _format_amounts(amounts: Mapping[str, str]) -> list[str]:
+def _format_amounts(amounts: schemas.CostAmounts) -> list[str]:
     """Show two decimal places, or all six of an amount that would otherwise lose most of its digits."""
     numbers = (Decimal(amounts[name]) for name in _AMOUNTS)
     return [f"{number:.6f}" if 0 < number < Decimal("0.1") else f"{number:.2f}" for number in numbers]
 
 
-def _format_owner_usage(row: Mapping[str, Any]) -> list[str]:
-    if not row["owner_usage"]:
+def _format_owner_usage(row: schemas.CostRow) -> list[str]:
+    if not row["owner_usage"] or not row["owner_fetched_at"]:
         return ["-", "-", "not yet" if row["direction"] == "borrowed" else "-"]
     cores, *_, cost = _format_amounts(row["owner_usage"])
     return [cores, cost, _format_time(row["owner_fetched_at"])]

@@ -2,7 +2,7 @@
 
 import time
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -18,6 +18,7 @@ from iarnet.cli.arguments import (
 from iarnet.cli.commands.traffic import AppFilterArgument
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
 
@@ -101,11 +102,10 @@ def remove_domain(ctx: typer.Context, host: _DomainArgument, yes: YesOption = Fa
     session.output.print_result({"host": host, "removed": True}, f"Removed domain {host}.")
 
 
-def _fetch_domains(session: CliSession, app: str | None) -> list[dict[str, Any]]:
+def _fetch_domains(session: CliSession, app: str | None) -> list[schemas.DomainView]:
     """Fetch the domains of one application, or of all."""
     selected = validate_app_name(app) if app is not None else None
-    found: list[dict[str, Any]] = session.client.get("communication", "domains", app=selected)["domains"]
-    return found
+    return session.client.get("communication", "domains", app=selected)["domains"]
 
 
 def _certificate_kind(cert: Path | None, key: Path | None, *, acme: bool, http_only: bool) -> str:
@@ -129,7 +129,7 @@ def _read_pem(session: CliSession, path: Path | None, option: str) -> str | None
         ) from error
 
 
-def _wait_for_certificate(session: CliSession, domain: dict[str, Any]) -> dict[str, Any]:
+def _wait_for_certificate(session: CliSession, domain: schemas.DomainView) -> schemas.DomainView:
     """Poll until the domain's certificate is issued or has failed, for at most a minute."""
     deadline = time.monotonic() + _CERTIFICATE_TIMEOUT_S
     while domain["state"] == "waiting" and time.monotonic() < deadline:
@@ -143,7 +143,7 @@ def _wait_for_certificate(session: CliSession, domain: dict[str, Any]) -> dict[s
     return domain
 
 
-def _row(domain: dict[str, Any]) -> tuple[Any, ...]:
+def _row(domain: schemas.DomainView) -> tuple[object, ...]:
     return (
         domain["url"],
         _format_target(domain),
@@ -154,6 +154,6 @@ def _row(domain: dict[str, Any]) -> tuple[Any, ...]:
     )
 
 
-def _format_target(domain: dict[str, Any]) -> str:
+def _format_target(domain: schemas.DomainView) -> str:
     """Format a domain's backend (`shop/web:80`) or redirect target."""
     return domain["redirect_to"] or f"{domain['app']}/{domain['component']}:{domain['port']}"

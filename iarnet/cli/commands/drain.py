@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Iterator
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -10,6 +10,7 @@ from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import to_single_line
 from iarnet.cli.progress import stream_with_reconnect
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Cancelled, Conflict, InvalidInput, error_from_details
 
@@ -82,10 +83,10 @@ def drain_provider(
     return _report_outcome(session, _follow_drain(session, provider), to)
 
 
-def _follow_drain(session: CliSession, provider: str) -> dict[str, Any]:
+def _follow_drain(session: CliSession, provider: str) -> schemas.Drain:
     """Print the steps of the latest drain until it has succeeded. Raises its failure, or `Cancelled`."""
 
-    def poll() -> Iterator[Any]:
+    def poll() -> Iterator[schemas.Drain | None]:
         while True:
             yield session.client.get("providers", provider, "drain")["drain"]
             time.sleep(_POLL_INTERVAL_S)
@@ -109,10 +110,10 @@ def _follow_drain(session: CliSession, provider: str) -> dict[str, Any]:
         raise Cancelled("The drain was cancelled.", where=provider, hint=f"To continue, run {command} again.")
     if drain["failure"]:
         raise error_from_details(drain["failure"])
-    return dict(drain)
+    return drain
 
 
-def _report_outcome(session: CliSession, drain: dict[str, Any], to: str) -> None:
+def _report_outcome(session: CliSession, drain: schemas.Drain, to: str) -> None:
     provider = drain["provider_id"]
     rest = session.client.get("providers", provider, "drain-plan", to=to or None)
     # An application that has arrived since the plan was shown is not moved without being shown first.
@@ -127,7 +128,7 @@ def _report_outcome(session: CliSession, drain: dict[str, Any], to: str) -> None
         raise typer.Exit(EXIT_FAILED)
 
 
-def _print_plan(session: CliSession, plan: dict[str, Any]) -> None:
+def _print_plan(session: CliSession, plan: schemas.DrainPlan) -> None:
     output = session.output
     if plan["moves"]:
         output.print_table(("application", "components", "to", "volumes"), map(_format_row, plan["moves"]))
@@ -140,7 +141,7 @@ def _print_plan(session: CliSession, plan: dict[str, Any]) -> None:
         output.print_text(f"Volumes that are not in use stay: {', '.join(plan['unused_volumes'])}")
 
 
-def _format_row(move: dict[str, Any]) -> tuple[str, ...]:
+def _format_row(move: schemas.DrainMove) -> tuple[str, ...]:
     plan = move["plan"]
     volumes = ", ".join(volume["key"] for volume in plan["volumes"])
     return (move["app"], ", ".join(plan["components"]), plan["target"], volumes)

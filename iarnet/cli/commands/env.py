@@ -1,12 +1,13 @@
 """The `env` commands, which manage an application's variables and apply them to the commit that is running."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import AppArgument, DetachOption, validate_app_name, validate_component_name
 from iarnet.cli.commands.changes import report_outcome
 from iarnet.cli.commands.secrets import read_secret_value
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.variables import is_variable_name, parse_assignments, read_env_files, read_text
 from iarnet.errors import InvalidInput
@@ -97,7 +98,7 @@ def import_variables(
     _patch_variables(session, app, {"secret_env" if secret else "env": values}, component, detach=detach)
 
 
-def _describe_scope(variable: dict[str, Any]) -> str:
+def _describe_scope(variable: schemas.Variable) -> str:
     return f"{variable['component'] or '(application)'}{', inherited' if variable.get('inherited') else ''}"
 
 
@@ -108,7 +109,7 @@ def _read_value_file(session: CliSession, path: str) -> str:
 
 
 def _patch_variables(
-    session: CliSession, app: str, body: dict[str, Any], component: str | None, *, detach: bool
+    session: CliSession, app: str, body: dict[str, object], component: str | None, *, detach: bool
 ) -> None:
     scope = {} if component is None else {"component": validate_component_name(component)}
     update = session.client.patch("apps", validate_app_name(app), "env", body=body | scope)

@@ -1,6 +1,6 @@
 """The `environments` and `previews` commands, and `promote`."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -18,6 +18,7 @@ from iarnet.cli.commands.backups import format_time
 from iarnet.cli.commands.changes import delete_app, report_outcome
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import follow_run
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.quantity import format_uptime, parse_duration
@@ -281,18 +282,18 @@ def _report_withheld(session: CliSession, app: str, hint: str) -> None:
         _print_withheld(session, [each for each in listed if each["app"] == app], hint)
 
 
-def _print_withheld(session: CliSession, environments: list[dict[str, Any]], hint: str = "") -> None:
+def _print_withheld(session: CliSession, environments: list[schemas.EnvironmentView], hint: str = "") -> None:
     for each in environments:
         if names := ", ".join(each["withheld_variables"]):
             session.output.print_note(f"Withheld from {each['app']}: {names}. {hint}".strip())
 
 
-def _describe(environment: dict[str, Any]) -> str:
+def _describe(environment: schemas.EnvironmentView) -> str:
     if not environment["revision"]:
         return "-"
     promotion = environment["promotion"]
     origin = f", from {promotion['app']} r{promotion['revision']}" if promotion else ""
-    return f"r{environment['revision']} ({environment['commit'][:12]}{origin})"
+    return f"r{environment['revision']} ({(environment['commit'] or '')[:12]}{origin})"
 
 
 def _fetch_base(session: CliSession, app: str) -> str:

@@ -38,7 +38,9 @@ def exec_command(
     path = ("apps", validate_app_name(app), "components", validate_component_name(component), "exec")
     target = {"command": command} | ({"instance": instance} if instance else {})
     if session.output.json:
-        result = session.client.post(*path, body=target, within_s=_EXEC_TIMEOUT_S)
+        result = session.client.post(
+            "apps", app, "components", component, "exec", body=target, within_s=_EXEC_TIMEOUT_S
+        )
         session.output.print_json(result)
         raise typer.Exit(result["exit_code"])
     # Imported lazily: only this path needs the WebSocket library.

@@ -1,6 +1,6 @@
 """The `firewall` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -13,6 +13,7 @@ from iarnet.cli.arguments import (
     validate_app_name,
 )
 from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 
 _COLUMNS = ("rule", "effect", "state", "details")
@@ -88,7 +89,7 @@ def remove_rule(
         raise typer.Exit(EXIT_FAILED)
 
 
-def _add_rule(session: CliSession, app: str, body: dict[str, Any], *, replace: bool = False) -> None:
+def _add_rule(session: CliSession, app: str, body: object, *, replace: bool = False) -> None:
     """Add a rule and print it. Exit with a failure if it should be in force and is not."""
     rule = session.client.post("apps", validate_app_name(app), "firewall", body=body, replace=replace)
     session.output.print_result(rule, f"Added {rule['id']} ({rule['state']}): {_describe_effect(rule)}.")
@@ -102,7 +103,7 @@ def _add_rule(session: CliSession, app: str, body: dict[str, Any], *, replace: b
         raise typer.Exit(EXIT_FAILED)
 
 
-def _describe_effect(rule: dict[str, Any]) -> str:
+def _describe_effect(rule: schemas.FirewallRuleStatus) -> str:
     subject = ":".join(str(part) for part in (rule["component"] or rule["app"], rule["port"]) if part)
     if rule["kind"] == "allow-app":
         return f"{rule['source_app']} may reach {subject}" + (f" at {rule['address']}" if rule["address"] else "")

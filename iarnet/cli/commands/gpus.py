@@ -1,10 +1,9 @@
 """The `gpus` command."""
 
-from typing import Any
-
 import typer
 
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.models.quantity import format_milli_units, format_size
 
@@ -26,7 +25,7 @@ def list_gpus(ctx: typer.Context) -> None:
     return None
 
 
-def _format_device(status: dict[str, Any]) -> tuple[Any, ...]:
+def _format_device(status: schemas.DeviceStatus) -> tuple[object, ...]:
     device, is_active = status["device"], status["provider_status"] == "active"
     return (
         status["provider_id"],
@@ -41,20 +40,20 @@ def _format_device(status: dict[str, Any]) -> tuple[Any, ...]:
     )
 
 
-def _format_holders(status: dict[str, Any]) -> str:
+def _format_holders(status: schemas.DeviceStatus) -> str:
     shares = [(_name_holder(holder), holder["millis"]) for holder in status["holders"]]
     if (others := status["granted_millis"] - sum(millis for _, millis in shares)) > 0:
         shares.append(("others", others))
     return ", ".join(name if n == 1000 else f"{name} ({format_milli_units(n)})" for name, n in shares) or "-"
 
 
-def _name_holder(holder: dict[str, Any]) -> str:
+def _name_holder(holder: schemas.DeviceHolder) -> str:
     if holder["kind"] == "application":
         return f"{holder['id']}/{holder['name']}"
     return f"{holder['kind']} {holder['name' if holder['kind'] == 'peer' else 'id']}"
 
 
-def _format_counted(gpus: dict[str, Any]) -> tuple[Any, ...]:
+def _format_counted(gpus: schemas.CountedGpus) -> tuple[object, ...]:
     total, free = format_milli_units(gpus["total_millis"]), format_milli_units(gpus["free_millis"])
     status = colorize_status(gpus["provider_status"])
     return gpus["provider_id"], f"{total} in total", "gpu", "-", "-", status, "-", free, "-"

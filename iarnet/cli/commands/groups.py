@@ -1,10 +1,12 @@
 """The `groups` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.command_groups import Command
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 
 _GroupArgument = Annotated[str, typer.Argument(metavar="GROUP", help="A group's name or ID.", show_default=False)]
@@ -97,7 +99,7 @@ def leave_group(ctx: typer.Context, group: _GroupArgument, yes: YesOption = Fals
     session.output.print_result({"id": found["id"], "left": True}, text)
 
 
-COMMANDS: dict[str, Any] = {
+COMMANDS: dict[str, Command] = {
     "ls": list_groups,
     "show": show_group,
     "create": create_group,
@@ -107,18 +109,18 @@ COMMANDS: dict[str, Any] = {
 }
 
 
-def _row(group: dict[str, Any]) -> tuple[object, ...]:
+def _row(group: schemas.Group) -> tuple[object, ...]:
     state = f"invited by {group['invited_by']}" if group["state"] == "invited" else group["state"]
     return group["name"], group["id"], state, _count_members(group), group["leader"] or "none", group["term"]
 
 
-def _member_row(member: dict[str, Any]) -> tuple[str, ...]:
+def _member_row(member: schemas.GroupMember) -> tuple[str, ...]:
     name = f"{member['name']} (this node)" if member["is_this_node"] else member["name"]
     role = "leader" if member["is_leader"] else "member"
     return name, role, member["status"] or "unknown", _format_time(member["joined_at"])
 
 
-def _count_members(group: dict[str, Any]) -> str:
+def _count_members(group: schemas.Group) -> str:
     return f"{len(group['members'])} of {group['max_members']}"
 
 

@@ -1,6 +1,6 @@
 """The `node` commands: the node's host and its own log."""
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 import typer
 from rich.text import Text
@@ -8,6 +8,7 @@ from rich.text import Text
 from iarnet.cli.arguments import FollowOption
 from iarnet.cli.commands.usage import format_bytes
 from iarnet.cli.output import replace_control_characters, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 
 _LEVEL_STYLES = {"debug": "dim", "info": "green", "warning": "yellow", "error": "bold red"}
@@ -68,7 +69,7 @@ def show_node_logs(
     session = get_session(ctx)
     query = {"tail": tail, "level": level, "search": search, "requests": requests}
     entries = (
-        (entry for _, entry in session.client.follow("node", "logs", follow=True, **query))
+        (event["data"] for event in session.client.follow("node", "logs", follow=True, **query))
         if follow
         else session.client.get("node", "logs", **query)["entries"]
     )
@@ -79,17 +80,17 @@ def show_node_logs(
             session.output.out.print(_format_entry(entry))
 
 
-def _format_disk(disk: dict[str, Any]) -> tuple[str, ...]:
+def _format_disk(disk: schemas.HostDisk) -> tuple[str, ...]:
     used = f"{format_bytes(disk['used_bytes'])} ({disk['percent']:.0f}%)"
     return disk["path"], disk["device"], disk["file_system"], format_bytes(disk["total_bytes"]), used
 
 
-def _format_interface(interface: dict[str, Any]) -> tuple[str, ...]:
+def _format_interface(interface: schemas.HostInterface) -> tuple[str, ...]:
     state = "up" if interface["is_up"] else "down"
     return interface["name"], state, interface["mac_address"], ", ".join(interface["addresses"])
 
 
-def _format_entry(entry: dict[str, Any]) -> Text:
+def _format_entry(entry: schemas.NodeLogEntry) -> Text:
     """Format an entry as one line. A traceback follows it, indented so that it cannot pass for an entry."""
     fields = dict(entry["fields"])
     traceback = fields.pop("exception", "")

@@ -1,14 +1,16 @@
 """The `jobs` commands."""
 
 import shlex
+from collections.abc import Callable
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import AppArgument, ComponentArgument, validate_app_name, validate_component_name
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import parse_quantity_options
 from iarnet.cli.task_run import attach_to_tasks, exit_with_result, reserve_exit_codes
@@ -68,7 +70,11 @@ def trigger_job(ctx: typer.Context, app: AppArgument, job: _JobArgument, detach:
     """
     session = get_session(ctx)
     with reserve_exit_codes(session):
-        _start_run(session, ("apps", validate_app_name(app), "jobs", job, "trigger"), None, detach=detach)
+        _start_run(
+            session,
+            lambda: session.client.post("apps", validate_app_name(app), "jobs", job, "trigger"),
+            detach=detach,
+        )
 
 
 def pause_job(ctx: typer.Context, app: AppArgument, job: _JobArgument) -> None:
@@ -106,13 +112,19 @@ def run_command(
     """
     session = get_session(ctx)
     with reserve_exit_codes(session):
-        path = ("apps", validate_app_name(app), "components", validate_component_name(component), "run")
-        _start_run(session, path, {"command": command, **parse_quantity_options(timeout=timeout)}, detach=detach)
+        validate_app_name(app)
+        validate_component_name(component)
+        body = {"command": command, **parse_quantity_options(timeout=timeout)}
+        _start_run(
+            session,
+            lambda: session.client.post("apps", app, "components", component, "run", body=body),
+            detach=detach,
+        )
 
 
-def _start_run(session: CliSession, path: tuple[str, ...], body: Any, *, detach: bool) -> None:
+def _start_run(session: CliSession, start: Callable[[], schemas.Task], *, detach: bool) -> None:
     def submit() -> list[Task]:
-        return [_parse_task(session.client.post(*path, body=body))]
+        return [_parse_task(start())]
 
     if not detach:
         exit_with_result(session, attach_to_tasks(session, submit))
@@ -120,11 +132,11 @@ def _start_run(session: CliSession, path: tuple[str, ...], body: Any, *, detach:
     session.output.print_result(task, task.id)
 
 
-def _parse_task(fields: dict[str, Any]) -> Task:
+def _parse_task(fields: schemas.Task) -> Task:
     return Task.model_validate(fields, extra="ignore")
 
 
-def _format_job(job: dict[str, Any]) -> tuple[object, ...]:
+def _format_job(job: schemas.JobView) -> tuple[object, ...]:
     last = job["last_run"]
     return (
         *(job["app"], job["name"], job["component"], f"{job['cron']} ({job['timezone']})"),

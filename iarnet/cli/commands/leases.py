@@ -1,10 +1,11 @@
 """The `leases` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 
 _COLUMNS = ("id", "application", "peer", "provider", "state", "instances", "memory", "volumes", "last contact")
@@ -55,7 +56,7 @@ def purge_lease(ctx: typer.Context, lease_id: _LeaseArgument, yes: YesOption = F
     session.output.print_result({"id": lease_id, "purged": True}, f"Deleted the volumes of {lease_id}.")
 
 
-def _row(lease: dict[str, Any]) -> tuple[str, ...]:
+def _row(lease: schemas.PeerLeaseStatus) -> tuple[str, ...]:
     from iarnet.models.quantity import format_size
 
     volumes = "unknown" if lease["volumes"] is None else ", ".join(lease["volumes"]) or "none"

@@ -3,12 +3,13 @@
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 from urllib.parse import urlsplit
 
 import typer
 
 from iarnet.cli.commands.secrets import read_secret_value
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import IarnetError, InvalidInput, Unauthorized
 
@@ -162,7 +163,7 @@ def _obtain_credential(
     return create_session_credential(_sign_in_with_password(session, client, username))
 
 
-def _sign_in_with_password(session: CliSession, client: "ApiClient", username: str | None) -> Any:
+def _sign_in_with_password(session: CliSession, client: "ApiClient", username: str | None) -> schemas.TokenPair:
     if not username and not sys.stdin.isatty():
         hint = "Pass --username NAME and pipe the password, or pass --sso or `--token -`."
         raise InvalidInput("A user name is required, but stdin is not a terminal.", where="--username", hint=hint)

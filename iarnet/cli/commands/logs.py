@@ -2,13 +2,14 @@
 
 from collections.abc import Iterable
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 from rich.text import Text
 
 from iarnet.cli.arguments import AppArgument, ComponentOption, FollowOption, parse_time, validate_app_name
 from iarnet.cli.output import replace_control_characters
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
@@ -51,21 +52,21 @@ def show_logs(
         return _print_build_log(session, app, component)
     query = {"component": component, "tail": tail, "search": search, **period}
     if follow:
-        lines = session.client.follow("apps", app, "logs", follow=True, **query)
+        events = session.client.follow("apps", app, "logs", follow=True, **query)
+        lines = (each["data"] for each in events if each["event"] == "line" or each["event"] == "problem")
         return _print_lines(session, app, lines, timestamps=timestamps)
     found = session.client.get("apps", app, "logs", **query)
-    items = [("line", line) for line in found["lines"]] + [("problem", p) for p in found["problems"]]
-    return _print_lines(session, app, items, timestamps=timestamps)
+    return _print_lines(session, app, [*found["lines"], *found["problems"]], timestamps=timestamps)
 
 
 def _print_lines(
-    session: CliSession, app: str, lines: Iterable[tuple[str, dict[str, Any]]], *, timestamps: bool
+    session: CliSession, app: str, lines: Iterable[schemas.LogEntry | schemas.LogProblem], *, timestamps: bool
 ) -> None:
     colors: dict[str, str] = {}
-    for name, line in lines:
+    for line in lines:
         if session.output.json:
             session.output.print_json_line(line)
-        elif name == "problem":
+        elif "code" in line:
             session.output.print_note(f"{line['instance']}: {line['message']}  [{line['code']}]", style="yellow")
         else:
             color = colors.setdefault(line["instance"], _COLORS[len(colors) % len(_COLORS)])
@@ -80,9 +81,9 @@ def _format_time(text: str) -> str:
     return datetime.fromisoformat(text).astimezone().isoformat(timespec="milliseconds")
 
 
-def _format_source(app: str, line: dict[str, Any]) -> str:
+def _format_source(app: str, line: schemas.LogEntry) -> str:
     """Return `web-r2-0` for replica 0 of revision 2, or the job and its run."""
-    name: str = line["instance"].removeprefix(f"iarnet-{app}-")
+    name = line["instance"].removeprefix(f"iarnet-{app}-")
     return name if name.startswith(line["component"]) else f"{line['component']}/{name}"
 
 
@@ -92,7 +93,7 @@ def _print_build_log(session: CliSession, app: str, component: str | None) -> No
     session.output.print_result(found, "\n".join(found["lines"]))
 
 
-def find_built_component(app: str, components: list[dict[str, Any]]) -> str:
+def find_built_component(app: str, components: list[schemas.ComponentView]) -> str:
     """Return the only component that is built from source. Raises `InvalidInput` unless there is exactly one."""
     # A component has no image until its first build finishes.
     names = [c["name"] for c in components if not c["image"] or f"/{app}:" in c["image"]]

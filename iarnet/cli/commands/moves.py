@@ -1,6 +1,6 @@
 """The `move` command and the `moves` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -13,8 +13,8 @@ from iarnet.cli.arguments import (
     validate_app_name,
     validate_component_name,
 )
-from iarnet.cli.progress import follow_run
-from iarnet.cli.published_addresses import format_published_address
+from iarnet.cli.progress import RunOutcome, follow_run, print_addresses_and_notes
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict, InvalidInput
 
@@ -52,8 +52,8 @@ def move_components(
         return session.output.print_result(started, text)
     if not session.output.json:
         session.output.print_note(f"Moving {_describe_plan(move['plan'])}.")
-    result = follow_run(session, started["run"]).result or {}
-    return _print_outcome(session, session.client.get("moves", app, move["id"]), result)
+    outcome = follow_run(session, started["run"])
+    return _print_outcome(session, session.client.get("moves", app, move["id"]), outcome)
 
 
 def list_moves(
@@ -101,11 +101,11 @@ def cancel_move(ctx: typer.Context, app: AppArgument) -> None:
     session.output.print_result(cancelled, text)
 
 
-def _list(session: CliSession, app: str) -> list[dict[str, Any]]:
+def _list(session: CliSession, app: str) -> list[schemas.Move]:
     return list(session.client.get("moves", app=validate_app_name(app), limit=1000)["moves"])
 
 
-def _select(moves: list[dict[str, Any]], app: str, id: str, condition: str) -> dict[str, Any]:
+def _select(moves: list[schemas.Move], app: str, id: str, condition: str) -> schemas.Move:
     found = [move for move in moves if id in ("", move["id"])]
     if not found:
         subject = f"No move {id}" if id else "No move"
@@ -118,22 +118,19 @@ def _select(moves: list[dict[str, Any]], app: str, id: str, condition: str) -> d
     return found[0]
 
 
-def _describe_plan(plan: dict[str, Any]) -> str:
+def _describe_plan(plan: schemas.MovePlan) -> str:
     keys = ", ".join(volume["key"] for volume in plan["volumes"])
     volumes = f"with the volumes {keys}" if keys else "without volumes"
     return f"{', '.join(plan['components'])} from {plan['source']} to {plan['target']}, {volumes}"
 
 
-def _print_outcome(session: CliSession, move: dict[str, Any], result: dict[str, Any]) -> None:
+def _print_outcome(session: CliSession, move: schemas.Move, outcome: RunOutcome) -> None:
     output, app, plan = session.output, move["app"], move["plan"]
     if output.json:
-        return output.print_json({"move": move, "result": result})
+        return output.print_json({"move": move, "result": outcome.end["result"] or {}})
     downtime = f"; stopped for {move['downtime_s']:.1f} s" if move["downtime_s"] is not None else ""
     output.print_text(f"{app}: moved {', '.join(plan['components'])} to {plan['target']}{downtime}", style="green")
-    for component, address in result.get("addresses", {}).items():
-        output.print_text(f"  {component}  {format_published_address(address, result['on_all_interfaces'])}")
-    for note in result.get("notes", ()):
-        output.print_plan_note(note)
+    print_addresses_and_notes(output, outcome)
     if move["spare_copy"]:
         output.print_text(
             f"The old volumes stay on {move['spare_copy']} until you run `iarnet volumes moves confirm -a {app}`."
@@ -141,7 +138,7 @@ def _print_outcome(session: CliSession, move: dict[str, Any], result: dict[str, 
     return None
 
 
-def _row(move: dict[str, Any]) -> tuple[str, ...]:
+def _row(move: schemas.Move) -> tuple[str, ...]:
     from iarnet.models.quantity import format_size
 
     plan = move["plan"]

@@ -3,7 +3,7 @@
 import re
 from datetime import UTC, datetime
 from enum import Enum
-from typing import Annotated, Any
+from typing import Annotated, Literal
 
 import typer
 
@@ -12,6 +12,7 @@ from iarnet.cli.command_groups import Command, Group
 from iarnet.cli.commands.ca_rotation import describe_recovery_key, rotate_authority
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict, InvalidInput
 
@@ -31,6 +32,9 @@ class _Switch(str, Enum):
     OFF = "off"
 
 
+_ListName = Literal["allow", "deny", "trust"]
+
+
 def create_network(ctx: typer.Context) -> None:
     """Create a network and print a join token.
 
@@ -41,12 +45,13 @@ def create_network(ctx: typer.Context) -> None:
     status = session.client.post("network", "init")
     try:
         created = session.client.post("network", "tokens")
+        token = created["token"]
         invitation = f"{_describe_token(created)}\n\n  iarnet network join {created['token']}\n"
         invitation += "\nCreate more tokens with `iarnet network tokens create`."
     except Conflict as error:
-        created, invitation = {"token": None}, f"{error.message} {error.hint}"
+        token, invitation = None, f"{error.message} {error.hint}"
     session.output.print_result(
-        status | {"token": created["token"]},
+        status | {"token": token},
         f"Created a network with {status['name']} as its admin node.\n{describe_recovery_key(status)}\n{invitation}",
     )
     _print_problems(session, status)
@@ -192,7 +197,7 @@ def set_remote_access(
     session.output.print_result(status, f"Remote access is {'on' if status['allow_remote_access'] else 'off'}.")
 
 
-def _build_list_commands(name: str, summary: str) -> Group:
+def _build_list_commands(name: _ListName, summary: str) -> Group:
     def show(ctx: typer.Context) -> None:
         """Show the list."""
         _change_list(ctx, name, None, remove=False)
@@ -255,7 +260,7 @@ def _list_tokens(session: CliSession) -> None:
     )
 
 
-def _change_list(ctx: typer.Context, name: str, nodes: list[str] | None, *, remove: bool) -> None:
+def _change_list(ctx: typer.Context, name: _ListName, nodes: list[str] | None, *, remove: bool) -> None:
     session = get_session(ctx)
     if nodes:
         status = session.client.patch("network", "access-lists", name, body={"remove" if remove else "add": nodes})
@@ -273,7 +278,7 @@ def _parse_seconds(text: str, option: str) -> int:
     return int(match[1]) * _UNIT_SECONDS[match[2]]
 
 
-def _describe_token(token: dict[str, Any]) -> str:
+def _describe_token(token: schemas.CreatedJoinToken) -> str:
     nodes = f"{token['uses']} {'admin ' if token['admin'] else ''}node{'s' if token['uses'] > 1 else ''}"
     return (
         f"Join token {token['id']} admits {nodes} until {_format_time(token['expires_at'])}. On a node that can "
@@ -281,12 +286,12 @@ def _describe_token(token: dict[str, Any]) -> str:
     )
 
 
-def _describe_expiry(status: dict[str, Any]) -> str:
-    expiry, renewal = _format_time(status["certificate_expires_at"]), _format_time(status["certificate_renews_at"])
-    return f"expires {expiry}; renewal is due {renewal}"
+def _describe_expiry(status: schemas.MembershipStatus) -> str:
+    expiry, renewal = status["certificate_expires_at"], status["certificate_renews_at"]
+    return f"expires {_format_time(expiry)}; renewal is due {_format_time(renewal)}" if expiry and renewal else "none"
 
 
-def _describe_list(status: dict[str, Any], name: str) -> str:
+def _describe_list(status: schemas.MembershipStatus, name: _ListName) -> str:
     return ", ".join(status[name]) or ("empty; all members are allowed" if name == "allow" else "empty")
 
 
@@ -299,7 +304,7 @@ def _format_time(text: str) -> str:
     return f"{datetime.fromisoformat(text).astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
-def _print_problems(session: CliSession, status: dict[str, Any]) -> None:
+def _print_problems(session: CliSession, status: schemas.MembershipStatus) -> None:
     for problem in () if session.output.json else status["problems"]:
         session.output.print_text(f"problem: {problem['message']}  [{problem['code']}]", style="yellow")
         if problem["hint"]:

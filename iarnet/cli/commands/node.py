@@ -5,7 +5,7 @@ import json
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -15,7 +15,7 @@ from iarnet.cli.respawn import fork_with_respawn
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.working_directory import load_node_settings
 from iarnet.config.settings import LoadedSettings, get_config_value, list_config_keys
-from iarnet.config.sources import mask_secrets
+from iarnet.config.sources import ConfigOrigin, mask_secrets
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.runtime import gc_tuning
 
@@ -121,7 +121,7 @@ def replay_run(
     raise typer.Exit(EXIT_OK if same else EXIT_FAILED)
 
 
-def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, Any]) -> None:
+def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, object]) -> None:
     loaded = load_node_settings(session, flags, is_starting=True)
     with _pause_gc(), _hide_modules("grpc"):
         from workers.node import main as run_node
@@ -134,8 +134,8 @@ def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, Any]) -
 @contextmanager
 def _hide_modules(*modules: str) -> Iterator[None]:
     """Hide modules from imports. The Temporal SDK imports them for optional features that we don't use."""
-    hidden: dict[str, Any] = {name: None for name in modules if name not in sys.modules}
-    sys.modules.update(hidden)
+    hidden = [name for name in modules if name not in sys.modules]
+    sys.modules.update(dict.fromkeys(hidden))  # type: ignore[arg-type]
     yield
     for name in hidden:
         del sys.modules[name]
@@ -155,7 +155,7 @@ def _config_flags(
     peer_listen: str | None = None,
     peers: str | None = None,
     options: list[str] | None = None,
-) -> dict[str, Any]:
+) -> dict[str, object]:
     explicit = {"mode": mode, "listen_addr": listen, "peer_listen_addr": peer_listen, "initial_peers": peers}
     return {
         **parse_key_values(options, "--option"),
@@ -163,7 +163,7 @@ def _config_flags(
     }
 
 
-def _config_rows(loaded: LoadedSettings) -> list[tuple[str, Any, Any]]:
+def _config_rows(loaded: LoadedSettings) -> list[tuple[str, object, ConfigOrigin]]:
     return [
         (key, mask_secrets(get_config_value(loaded.settings, key)), loaded.origins[key]) for key in list_config_keys()
     ]

@@ -1,12 +1,13 @@
 """The `peers` commands. Everything that describes a peer was written by that peer, and is printed as plain text."""
 
 import time
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.models.quantity import format_size
 
@@ -91,7 +92,7 @@ def _watch_peers(session: CliSession) -> None:
         time.sleep(_WATCH_INTERVAL_S)
 
 
-def _print_peers(session: CliSession, found: dict[str, Any]) -> None:
+def _print_peers(session: CliSession, found: schemas.PeerList) -> None:
     if not found["peers"]:
         hint = (
             "Create a network with `iarnet network create`, "
@@ -106,7 +107,7 @@ def _print_peers(session: CliSession, found: dict[str, Any]) -> None:
     return session.output.print_note(found["hint"]) if found["hint"] else None
 
 
-def _format_row(peer: dict[str, Any]) -> list[str]:
+def _format_row(peer: schemas.Peer) -> list[str]:
     info, is_live = peer["info"], peer["status"] in ("alive", "suspect")
     cells = (
         info["name"],
@@ -121,7 +122,7 @@ def _format_row(peer: dict[str, Any]) -> list[str]:
     return [to_single_line(cell) for cell in cells]
 
 
-def _format_health(health: dict[str, Any]) -> list[str]:
+def _format_health(health: schemas.PeerHealth) -> list[str]:
     if not health["reachable"]:
         hint = [f"  hint: {health['hint']}"] if health["hint"] else []
         return [f"{health['name']}: {health['status']}, unreachable: {health['problem']}", *hint]

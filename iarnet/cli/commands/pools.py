@@ -1,12 +1,13 @@
 """The `pools` commands."""
 
 from collections.abc import Sequence
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action, is_app_name
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size
@@ -100,7 +101,7 @@ def _validate(name: str) -> str:
     raise InvalidInput(f"Invalid pool name `{name}`.", where="NAME", hint=hint)
 
 
-def _print_pool(session: CliSession, pool: dict[str, Any]) -> None:
+def _print_pool(session: CliSession, pool: schemas.PoolStatus) -> None:
     cpu, memory, gpus = _format_capacity(pool)
     session.output.print_result(
         pool, f"Pool {pool['name']} has {cpu} cores, {memory} of memory and {gpus} GPUs free."
@@ -122,11 +123,14 @@ def _print_pool(session: CliSession, pool: dict[str, Any]) -> None:
         session.output.print_note(to_single_line(f"Not available to this node: {', '.join(pool['missing'])}."))
 
 
-def _format_members(pool: dict[str, Any]) -> str:
+def _format_members(pool: schemas.PoolStatus) -> str:
     return to_single_line(", ".join([*(node["name"] for node in pool["nodes"]), *pool["providers"]]))
 
 
-def _format_capacity(subject: dict[str, Any]) -> Sequence[str]:
+def _format_capacity(subject: schemas.PoolStatus | schemas.PoolMember) -> Sequence[str]:
     free, total = subject["free_resources"], subject["total_resources"]
-    formats = {"cpu_millis": format_milli_units, "memory_bytes": format_size, "gpu_millis": format_milli_units}
-    return [f"{to_text(free[kind])} of {to_text(total[kind])}" for kind, to_text in formats.items()]
+    cpu, gpus = (
+        f"{format_milli_units(free[kind])} of {format_milli_units(total[kind])}"
+        for kind in ("cpu_millis", "gpu_millis")
+    )
+    return cpu, f"{format_size(free['memory_bytes'])} of {format_size(total['memory_bytes'])}", gpus

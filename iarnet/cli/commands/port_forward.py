@@ -39,7 +39,7 @@ def forward_ports(
 
     session, pairs = get_session(ctx), [*map(_parse_ports, ports)]
     path = ("apps", validate_app_name(app), "components", validate_component_name(component), "port-forward")
-    session.client.get(*path, instance=instance)
+    session.client.get("apps", app, "components", component, "port-forward", instance=instance)
     with ExitStack() as stack:
         listeners = {stack.enter_context(open_listener(address, local)): remote for local, remote in pairs}
         for listener, remote in listeners.items():

@@ -1,7 +1,7 @@
 """The `providers` commands."""
 
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -9,6 +9,7 @@ from iarnet.cli.arguments import YesOption, confirm_action, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.placement_options import AttributesOption, parse_attributes
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size, parse_milli_units, parse_size
@@ -191,7 +192,7 @@ def edit_provider(
     """
     session = get_session(ctx)
     texts = {"name": title, "description": description, "location": location}
-    body: dict[str, Any] = {key: text for key, text in texts.items() if text is not None}
+    body: dict[str, object] = {key: text for key, text in texts.items() if text is not None}
     if labels or removed_labels:
         registered = session.client.get("providers")["registrations"]
         current = next((each["labels"] for each in registered if each["id"] == provider), None)
@@ -242,7 +243,7 @@ def remove_provider(ctx: typer.Context, provider: _ProviderArgument, yes: YesOpt
     session.output.print_result({"id": provider, "removed": True}, f"Removed provider {provider}.")
 
 
-def _row(document: dict[str, Any]) -> tuple[Any, ...]:
+def _row(document: schemas.ProviderState) -> tuple[object, ...]:
     from iarnet.models.provider import ProviderState
     from iarnet.scheduling.placement.capacity import free_resources
 
@@ -260,7 +261,7 @@ def _row(document: dict[str, Any]) -> tuple[Any, ...]:
     return (info.id, info.type, status, host, *capacity, state.health.problem)
 
 
-def _format_discovered_row(discovered: dict[str, Any]) -> tuple[Any, ...]:
+def _format_discovered_row(discovered: schemas.DiscoveredProvider) -> tuple[object, ...]:
     provider, status = discovered["provider"], discovered["status"]
     host = f"{provider['host']}:{provider['port']}" if provider["port"] else provider["host"]
     free = provider["available"]
@@ -278,7 +279,7 @@ def _format_discovered_row(discovered: dict[str, Any]) -> tuple[Any, ...]:
     )
 
 
-def _format_health(health: dict[str, Any]) -> str:
+def _format_health(health: schemas.ProviderHealth) -> str:
     missing = health["missing_permissions"]
     if health["reachable"]:
         lines = [f"reachable in {health['latency_s'] * 1000:.0f} ms, version {health['version']}"]
@@ -292,14 +293,14 @@ def _format_health(health: dict[str, Any]) -> str:
     return "\n  ".join(lines)
 
 
-def _test_connection(session: CliSession, registration: dict[str, Any]) -> bool:
+def _test_connection(session: CliSession, registration: object) -> bool:
     """Print the checks of a registration, and return whether none failed."""
     test = session.client.post("connection-tests", body=registration)
     session.output.print_result(test, "\n".join(map(_format_check, test["checks"])))
-    return bool(test["ok"])
+    return test["ok"]
 
 
-def _format_check(check: dict[str, str]) -> str:
+def _format_check(check: schemas.ConnectionCheck) -> str:
     line = f"{check['name']:<12} {check['status']:<8} {check['message']}".rstrip()
     return f"{line}\n  hint: {check['hint']}" if check["hint"] else line
 

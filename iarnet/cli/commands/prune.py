@@ -1,10 +1,11 @@
 """The `prune` command."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.models.quantity import format_size
 
@@ -30,7 +31,7 @@ def prune_node(
         raise typer.Exit(EXIT_FAILED)
 
 
-def _print_report(session: CliSession, report: dict[str, Any], *, dry_run: bool) -> None:
+def _print_report(session: CliSession, report: schemas.PruneReport, *, dry_run: bool) -> None:
     if report["items"]:
         session.output.print_text(f"{report['node']}: {'would remove' if dry_run else 'removed'}")
         columns = ("kind", "provider", "application", "name", "count", "size")
@@ -45,6 +46,6 @@ def _print_report(session: CliSession, report: dict[str, Any], *, dry_run: bool)
         session.output.print_note(f"{problem['where']}: {problem['message']} {problem['hint']}", style="yellow")
 
 
-def _format_row(item: dict[str, Any]) -> tuple[str, ...]:
+def _format_row(item: schemas.PrunedItem) -> tuple[str, ...]:
     size = "" if item["size_bytes"] is None else format_size(item["size_bytes"])
     return (item["kind"], item["provider_id"], item["app"], item["name"], str(item["count"]), size)

@@ -1,12 +1,13 @@
 """The `push` commands, which configure deploy on push and list its deliveries."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import AppArgument, validate_app_name
 from iarnet.cli.command_groups import Command
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 
 _COLUMNS = ("received", "source", "event", "status", "duplicates", "deployment", "details")
@@ -69,13 +70,13 @@ def list_deliveries(
     return session.output.print_table(_COLUMNS, rows)
 
 
-def _describe_event(event: dict[str, Any]) -> str:
+def _describe_event(event: schemas.PushEvent | schemas.PullRequestEvent) -> str:
     if event["kind"] == "pull_request":
         return f"pull request {event['number']} {event['action']}"
     return f"{'delete' if event['is_deleted'] else 'push'} {event['ref'].split('/', 2)[-1]}"
 
 
-def _print_settings(session: CliSession, found: dict[str, Any]) -> None:
+def _print_settings(session: CliSession, found: schemas.PushView) -> None:
     lines = [
         f"{found['app']} is not deployed on push. Enable it with `iarnet deployments on-push set {found['app']}`."
     ]

@@ -2,11 +2,12 @@
 
 import math
 from collections.abc import Callable
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import is_app_name
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import parse_size_with_unit
 from iarnet.errors import InvalidInput
@@ -60,7 +61,7 @@ def set_quota(
 
     The value `none` removes a limit. If the project uses more than a limit allows, work is stopped.
     """
-    session, path = get_session(ctx), ("projects", _validate(project), "quota")
+    session, project = get_session(ctx), _validate(project)
     limits: tuple[tuple[str, str, _Text, Callable[[str], float]], ...] = (
         ("cpu_millis", "--cpu", cpu, parse_milli_units),
         ("memory_bytes", "--memory", memory, parse_size_with_unit),
@@ -81,7 +82,8 @@ def set_quota(
         changes["grace_period_s"] = _parse(grace_period, "--grace-period", parse_duration)
     if not changes:
         raise InvalidInput("Nothing to change.", where=project, hint="Pass a limit, such as --memory 16Gi.")
-    _print_status(session, session.client.put(*path, body=session.client.get(*path)["quota"] | changes))
+    current = session.client.get("projects", project, "quota")["quota"]
+    _print_status(session, session.client.put("projects", project, "quota", body=current | changes))
 
 
 def delete_quota(ctx: typer.Context, project: _ProjectArgument) -> None:
@@ -123,7 +125,7 @@ def _parse_amount(text: str) -> float:
     return float(text)
 
 
-def _print_status(session: CliSession, status: dict[str, Any]) -> None:
+def _print_status(session: CliSession, status: schemas.QuotaStatus) -> None:
     output, quota = session.output, status["quota"]
     if output.json:
         output.print_json(status)
@@ -138,11 +140,14 @@ def _print_status(session: CliSession, status: dict[str, Any]) -> None:
         output.print_note(f"Not limited in every resource of the quota: {', '.join(status['undeclared'])}.")
 
 
-def _format_cell(status: dict[str, Any], kind: QuotaKind) -> str:
+def _format_cell(status: schemas.QuotaStatus, kind: QuotaKind) -> str:
     used, limit = _format_use_and_limit(status, kind)
     return used if limit == _NO_LIMIT else f"{used} of {limit}"
 
 
-def _format_use_and_limit(status: dict[str, Any], kind: QuotaKind) -> tuple[str, str]:
-    used, limit = status["spend"] if kind == "monthly_spend" else status["used"][kind], status["quota"][kind]
+def _format_use_and_limit(status: schemas.QuotaStatus, kind: QuotaKind) -> tuple[str, str]:
+    if kind == "monthly_spend":
+        used, limit = status["spend"], status["quota"][kind]
+    else:
+        used, limit = status["used"][kind], status["quota"][kind]
     return format_amount(kind, used), _NO_LIMIT if limit is None else format_amount(kind, limit)

@@ -1,6 +1,6 @@
 """The `reconcile` command."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 from rich.text import Text
@@ -8,6 +8,7 @@ from rich.text import Text
 from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 
 _COLUMNS = ("provider", "kind", "name", "application", "action", "outcome", "reason")
@@ -27,8 +28,7 @@ def reconcile_providers(
     """Repair drift between providers and the recorded state."""
     session = get_session(ctx)
     if dry_run:
-        query = {"provider": provider or None, "remove_volumes": remove_volumes or None}
-        found = session.client.get("reconciliation", **query)
+        found = session.client.get("reconciliation", provider=provider or None, remove_volumes=remove_volumes or None)
     else:
         if remove_volumes:
             confirm_action(session, "Remove the volumes of deleted applications?", yes=yes)
@@ -40,7 +40,7 @@ def reconcile_providers(
         raise typer.Exit(EXIT_FAILED)
 
 
-def _print_reports(session: CliSession, reports: list[dict[str, Any]]) -> None:
+def _print_reports(session: CliSession, reports: list[schemas.ProviderDriftReport]) -> None:
     if session.output.json:
         return session.output.print_json({"providers": reports})
     if rows := [_row(report["provider_id"], finding) for report in reports for finding in report["findings"]]:
@@ -55,7 +55,7 @@ def _print_reports(session: CliSession, reports: list[dict[str, Any]]) -> None:
     return None
 
 
-def _row(provider: str, finding: dict[str, Any]) -> tuple[str | Text, ...]:
+def _row(provider: str, finding: schemas.DriftFinding) -> tuple[str | Text, ...]:
     reason = finding["problem"] or finding["reason"]
     cells = (finding["kind"], finding["name"], finding["app"], finding["action"])
     return (provider, *cells, colorize_status(finding["outcome"]), reason)

@@ -1,7 +1,7 @@
 """The `resources` commands that create, list, change and delete managed resources."""
 
 import sys
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -9,6 +9,7 @@ from iarnet.cli.arguments import DetachOption, YesOption, confirm_action, is_app
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import follow_run
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
@@ -169,29 +170,29 @@ def delete_resource(
     return session.output.print_result({"id": name, "removed": True}, f"Deleted {name}.{remainder}")
 
 
-def _report_deployment(session: CliSession, accepted: dict[str, Any], *, detach: bool) -> None:
+def _report_deployment(session: CliSession, accepted: schemas.ResourceAccepted, *, detach: bool) -> None:
     name = accepted["id"]
     if detach:
         return session.output.print_result(accepted, f"Follow {name} with `iarnet resources show {name}`.")
-    result = follow_run(session, accepted["run"]).result if accepted["run"] else None
+    notes = follow_run(session, accepted["run"]).notes if accepted["run"] else []
     _print_status(session, session.client.get("resources", name))
-    for note in (result or {}).get("notes", ()):
+    for note in notes:
         session.output.print_note(note, style="yellow")
     return None
 
 
-def _print_status(session: CliSession, resource: dict[str, Any]) -> None:
+def _print_status(session: CliSession, resource: schemas.ManagedResourceView) -> None:
     place = f" ({location})" if (location := _locate(resource)) else ""
     text = f"{resource['id']}: {resource['type']}, {resource['status']}{place}. {resource['message']}"
     session.output.print_result(resource, text.strip())
 
 
-def _locate(resource: dict[str, Any]) -> str:
+def _locate(resource: schemas.ManagedResourceView) -> str:
     allocation = f"allocation {resource['allocation_id']}" if resource["allocation_id"] else ""
     return ", ".join(filter(None, (resource["url"], resource["provider_id"], allocation)))
 
 
-def _describe_setting(name: str, setting: dict[str, Any]) -> tuple[str, ...]:
+def _describe_setting(name: str, setting: schemas.Setting) -> tuple[str, ...]:
     default = "required" if setting["default"] is None else str(setting["default"])
     fixed = " It cannot be changed later." if setting["immutable"] else ""
     values = ", ".join(map(str, setting["choices"])) or setting["type"]

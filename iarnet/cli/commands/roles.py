@@ -1,6 +1,6 @@
 """The `roles` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -38,7 +38,12 @@ def list_bindings(ctx: typer.Context) -> None:
     if session.output.json or not found["bindings"]:
         return session.output.print_result(found, "Nobody has a role. Grant one with `iarnet admin roles grant`.")
     rows = (
-        (each["project"] or "(all)", _format_subject(each), each["role"], ", ".join(each["permissions"]))
+        (
+            each["project"] or "(all)",
+            _format_subject(each["subject_kind"], each["subject"]),
+            each["role"],
+            ", ".join(each["permissions"]),
+        )
         for each in found["bindings"]
     )
     return session.output.print_table(("project", "subject", "role", "extra permissions"), rows)
@@ -67,10 +72,14 @@ def grant_role(
     It replaces the role and the extra permissions that they had in that project.
     """
     session = get_session(ctx)
-    path = _build_path(session, user=user, group=group, all_projects=all_projects)
-    binding = session.client.put(*path, body={"role": role, "permissions": permissions or []})
+    project, kind, name = _select_grant(session, user=user, group=group, all_projects=all_projects)
+    body = {"role": role, "permissions": permissions or []}
+    if project:
+        binding = session.client.put("projects", project, "role-bindings", kind, name, body=body)
+    else:
+        binding = session.client.put("role-bindings", kind, name, body=body)
     place = f"the project {binding['project']}" if binding["project"] else "all projects"
-    session.output.print_result(binding, f"The {_format_subject(binding)} has the role {role} in {place}.")
+    session.output.print_result(binding, f"The {_format_subject(kind, name)} has the role {role} in {place}.")
 
 
 def revoke_role(
@@ -78,23 +87,31 @@ def revoke_role(
 ) -> None:
     """Take a role from a user or a team."""
     session = get_session(ctx)
-    path = _build_path(session, user=user, group=group, all_projects=all_projects)
-    session.client.delete(*path)
-    subject = {"subject_kind": path[-2], "subject": path[-1]}
-    session.output.print_result(subject | {"removed": True}, f"Removed the role of the {_format_subject(subject)}.")
+    project, kind, name = _select_grant(session, user=user, group=group, all_projects=all_projects)
+    if project:
+        session.client.delete("projects", project, "role-bindings", kind, name)
+    else:
+        session.client.delete("role-bindings", kind, name)
+    subject = {"subject_kind": kind, "subject": name}
+    session.output.print_result(
+        subject | {"removed": True}, f"Removed the role of the {_format_subject(kind, name)}."
+    )
 
 
-def _build_path(session: CliSession, *, user: str | None, group: str | None, all_projects: bool) -> tuple[str, ...]:
+def _select_grant(
+    session: CliSession, *, user: str | None, group: str | None, all_projects: bool
+) -> tuple[str | None, str, str]:
+    """Return the project, or None for all projects, and the kind and name of the subject."""
     if bool(user) == bool(group):
         raise InvalidInput("Name either a user or a team.", where="--user", hint="Pass --user or --team.")
-    path = ("role-bindings", "user" if user else "group", user or group or "")
+    subject = ("user" if user else "group", user or group or "")
     if all_projects and not session.project:
-        return path
+        return (None, *subject)
     if all_projects or not session.client.project:
         hint = "Pass --project NAME or --all-projects."
         raise InvalidInput("A role applies either to one project or to all.", where="--project", hint=hint)
-    return ("projects", session.client.project, *path)
+    return (session.client.project, *subject)
 
 
-def _format_subject(binding: dict[str, Any]) -> str:
-    return to_single_line(f"{'user' if binding['subject_kind'] == 'user' else 'team'} {binding['subject']}")
+def _format_subject(kind: str, name: str) -> str:
+    return to_single_line(f"{'user' if kind == 'user' else 'team'} {name}")

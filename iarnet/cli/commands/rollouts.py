@@ -1,14 +1,15 @@
 """The `rollout` commands."""
 
 import time
-from collections.abc import Callable
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.app_selection import require_known_app
 from iarnet.cli.arguments import AppArgument, validate_app_name
+from iarnet.cli.command_groups import Command
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict, NodeUnreachable, NotFound
 
@@ -86,7 +87,7 @@ def abort_rollout(ctx: typer.Context, app: AppArgument, id: _IdArgument = "") ->
     session.output.print_result(rollout, text)
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
+COMMANDS: dict[str, Command] = {
     "ls": list_rollouts,
     "show": show_rollout,
     "promote": promote_rollout,
@@ -94,16 +95,16 @@ COMMANDS: dict[str, Callable[..., None]] = {
 }
 
 
-def _select(session: CliSession, app: str, id: str) -> dict[str, Any]:
+def _select(session: CliSession, app: str, id: str) -> schemas.RolloutView:
     if id:
-        return dict(session.client.get("rollouts", validate_app_name(app), id))
+        return session.client.get("rollouts", validate_app_name(app), id)
     if found := session.client.get("rollouts", app=validate_app_name(app), limit=1)["rollouts"]:
-        return dict(found[0])
+        return found[0]
     hint = f"Choose a strategy with `iarnet deploy {app} --set COMPONENT.rollout.strategy=canary`."
     raise NotFound(f"{app} has had no rollout.", where=app, hint=hint)
 
 
-def _wait(session: CliSession, rollout: dict[str, Any]) -> dict[str, Any]:
+def _wait(session: CliSession, rollout: schemas.RolloutView) -> schemas.RolloutView:
     """Poll the rollout until it rests, also across a restart of the node."""
     shown, seen_at = "", time.monotonic()
     while rollout["status"] not in _RESTING_STATUSES:
@@ -119,7 +120,7 @@ def _wait(session: CliSession, rollout: dict[str, Any]) -> dict[str, Any]:
     return rollout
 
 
-def _print_rollout(session: CliSession, rollout: dict[str, Any]) -> None:
+def _print_rollout(session: CliSession, rollout: schemas.RolloutView) -> None:
     output = session.output
     if output.json:
         return output.print_json(rollout)
@@ -133,7 +134,9 @@ def _print_rollout(session: CliSession, rollout: dict[str, Any]) -> None:
     return None
 
 
-def _format_responses(rollout: dict[str, Any], component: dict[str, Any]) -> list[tuple[object, ...]]:
+def _format_responses(
+    rollout: schemas.RolloutView, component: schemas.RolloutComponentView
+) -> list[tuple[object, ...]]:
     analysis = ": ".join(filter(None, (component["verdict"], component["detail"])))
     sides = (
         (component["stable"], f"r{rollout['stable_revision']} (stable)", 100 - component["weight"], ""),
@@ -146,7 +149,7 @@ def _format_responses(rollout: dict[str, Any], component: dict[str, Any]) -> lis
     ]
 
 
-def _format_row(rollout: dict[str, Any]) -> tuple[object, ...]:
+def _format_row(rollout: schemas.RolloutView) -> tuple[object, ...]:
     components = ", ".join(f"{c['name']} ({c['settings']['strategy']})" for c in rollout["components"])
     revisions = (f"r{rollout['revision']}", f"r{rollout['stable_revision']}")
     return (rollout["id"], *revisions, components, colorize_status(rollout["status"]), rollout["reason"])

@@ -1,10 +1,11 @@
 """The `scheduler` commands."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.placement_options import require_policy
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 
 
@@ -39,7 +40,7 @@ def reset_policy(ctx: typer.Context) -> None:
     _print_policy(session, session.client.delete("scheduler", "policy"))
 
 
-def _print_policy(session: CliSession, status: dict[str, Any]) -> None:
+def _print_policy(session: CliSession, status: schemas.SchedulerStatus) -> None:
     configured = f"instead of the configured {status['configured_policy']}"
     source = configured if status["is_overridden"] else "as configured in scheduler.policy"
     session.output.print_result(status, f"The placement policy is {status['policy']}, {source}.")

@@ -1,11 +1,12 @@
 """The `secrets` commands. Values are stored encrypted and can't be read back."""
 
 import sys
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
@@ -78,7 +79,7 @@ def read_secret_value(session: CliSession, prompt: str = "Value") -> str:
     return value
 
 
-def _describe(name: str, scope: dict[str, Any] | None) -> str:
+def _describe(name: str, scope: schemas.CredentialScope | None) -> str:
     if scope is None:
         return name
     if scope["purpose"] == "unassigned":

@@ -4,7 +4,7 @@ import base64
 import json
 import sys
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 import yaml
@@ -13,6 +13,7 @@ from pydantic import TypeAdapter, ValidationError
 from iarnet.cli.arguments import YesOption, confirm_action, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import parse_duration
@@ -177,12 +178,12 @@ def show_config(
     follow: Annotated[bool, typer.Option("--follow", "-f", help="Print each new version on one line.")] = False,
 ) -> None:
     """Print a service's configuration as JSON."""
-    session, path = get_session(ctx), ("services", _validate_name(service), "config")
+    session, service = get_session(ctx), _validate_name(service)
     if not follow:
-        found = session.client.get(*path, version=version)
+        found = session.client.get("services", service, "config", version=version)
         return session.output.print_json(found if session.output.json else found["values"])
-    for _, config in session.client.follow(*path, follow=True, version=version):
-        session.output.print_json_line(config if session.output.json else config["values"])
+    for event in session.client.follow("services", service, "config", follow=True, version=version):
+        session.output.print_json_line(event["data"] if session.output.json else event["data"]["values"])
     return None
 
 
@@ -230,7 +231,7 @@ def _parse_seconds(text: str | None, option: str) -> float | None:
         raise InvalidInput(f"{option} {error}.", where=option, hint=f"For example: {option} 30s") from None
 
 
-def _read_values(cwd: Path, file: str) -> Any:
+def _read_values(cwd: Path, file: str) -> object:
     try:
         text = sys.stdin.read() if file == "-" else (cwd / file).read_text(encoding="utf-8")
         try:
@@ -241,11 +242,11 @@ def _read_values(cwd: Path, file: str) -> Any:
         raise InvalidInput(f"Cannot read {file}: {error}", where=file, hint="Pass a YAML or JSON mapping.") from None
 
 
-def _count_healthy(service: dict[str, Any]) -> str:
+def _count_healthy(service: schemas.ServiceEntry) -> str:
     return f"{sum(each['health'] == 'healthy' for each in service['endpoints'])}/{len(service['endpoints'])}"
 
 
-def _print_service(session: CliSession, service: dict[str, Any]) -> None:
+def _print_service(session: CliSession, service: schemas.ServiceEntry) -> None:
     if session.output.json:
         return session.output.print_json(service)
     declared = service["spec"]["resources"] if service["spec"] else {}

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -124,12 +124,14 @@ def _parse_fields(text: str, option: str, keys: _Keys) -> SpecFields:
             raise InvalidInput(f"Unknown key `{key}`.", where=option, hint=f"The keys are: {', '.join(keys)}.")
         path, parse = keys[key]
         try:
-            value: Any = parse(given)
+            value: object = parse(given)
         except ValueError as error:
             raise InvalidInput(f"{key} {error}.", where=option, hint="Correct the value.") from None
-        for name in reversed(path.split(".")):
-            value = {name: value}
-        layers.append(value)
+        *parents, field = path.split(".")
+        layer = {field: value}
+        for name in reversed(parents):
+            layer = {name: layer}
+        layers.append(layer)
     return merge_fields(*layers)
 
 

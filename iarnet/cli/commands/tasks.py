@@ -4,12 +4,13 @@ import re
 import shlex
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_client import TaskClient, TaskEvent
 from iarnet.cli.task_output import TaskPrinter, compute_start_offset, format_ports, format_task_label
@@ -155,7 +156,7 @@ def stop_tasks(ctx: typer.Context, task_ids: _TasksArgument, detach: DetachOptio
     """
     session = get_session(ctx)
     known = [fetch_task(session, each) for each in task_ids]
-    tasks = _parse_tasks({"tasks": [session.client.post("tasks", task.id, "stop") for task in known]})
+    tasks = _parse_tasks(schemas.TaskList(tasks=[session.client.post("tasks", task.id, "stop") for task in known]))
     if detach:
         _print_states(session, tasks)
     else:
@@ -187,7 +188,7 @@ def format_workload(spec: TaskSpec, width: int | None = _WORKLOAD_WIDTH) -> str:
     return text if width is None or len(text) <= width else f"{text[: width - 3]}..."
 
 
-def _parse_tasks(found: dict[str, Any]) -> list[Task]:
+def _parse_tasks(found: schemas.TaskList | schemas.TaskPage | schemas.TaskQueue) -> list[Task]:
     return [Task.model_validate(task, extra="ignore") for task in found["tasks"]]
 
 

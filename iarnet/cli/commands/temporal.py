@@ -1,7 +1,7 @@
 """The `temporal` commands."""
 
 import socket
-from typing import Annotated, Any
+from typing import Annotated
 from urllib.parse import urlsplit
 
 import typer
@@ -26,13 +26,13 @@ def set_up_temporal(
     session = get_session(ctx)
     client = session.client
     settings = client.post("temporal", "profile")
-    expires_at = settings.pop("expires_at")
+    expires_at = settings["expires_at"]
     _check_reachable(settings["address"])
-    tls: dict[str, Any] = {"disabled": not client.address.startswith("https:")}
+    tls: dict[str, object] = {"disabled": not client.address.startswith("https:")}
     if client.ca_file and not tls["disabled"]:
         tls["server_ca_cert_path"] = str(client.ca_file.absolute())
     file = find_config_file(session.environ)
-    write_profile(file, profile, {**settings, "tls": tls})
+    write_profile(file, profile, {key: settings[key] for key in ("address", "namespace", "api_key")} | {"tls": tls})
     option = "" if profile == "default" else f" --profile {profile}"
     session.output.print_result(
         {"file": str(file), "profile": profile, "address": settings["address"], "expires_at": expires_at},

@@ -1,10 +1,11 @@
 """The `tokens` commands: API tokens, and the key that signs access tokens."""
 
-from collections.abc import Callable
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
+from iarnet.cli.command_groups import Command
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import parse_duration
@@ -88,7 +89,7 @@ def rotate_key(
     session.output.print_result(key, f"The signing key is now {key['id']}. Earlier keys {earlier}.")
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
+COMMANDS: dict[str, Command] = {
     "ls": list_tokens,
     "create": create_token,
     "rm": revoke_token,
@@ -96,8 +97,8 @@ COMMANDS: dict[str, Callable[..., None]] = {
 }
 
 
-def _format_token(token: dict[str, Any]) -> tuple[str, ...]:
-    scope = token["scope"]
+def _format_token(token: schemas.Credential) -> tuple[str, ...]:
+    scope = token["scope"] or schemas.TokenScope(projects=None, role=None, actions=[])
     projects, limits = (
         ", ".join(scope["projects"] or ["all"]),
         ", ".join(filter(None, (scope["role"], *scope["actions"]))),
@@ -105,5 +106,5 @@ def _format_token(token: dict[str, Any]) -> tuple[str, ...]:
     return token["id"], token["user"], token["description"], projects, limits or "-", _format_expiry(token)
 
 
-def _format_expiry(token: dict[str, Any]) -> str:
+def _format_expiry(token: schemas.Credential) -> str:
     return f"{token['expires_at'][:16].replace('T', ' ')} UTC"

@@ -2,15 +2,16 @@
 
 import time
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal, NotRequired, TypedDict
 
 import typer
 from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from iarnet.cli.commands.usage import format_bytes, format_metric
+from iarnet.cli.commands.usage import Metric, format_bytes, format_metric
 from iarnet.cli.output import build_table, colorize_status, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NodeUnreachable, StoreUnavailable
 from iarnet.models.quantity import format_uptime
@@ -22,12 +23,37 @@ _DEFAULT_INTERVAL_S = 5.0
 _MIN_NETWORK_SCALE = 10 * 1024
 
 _SortKey = Literal["cpu", "memory"]
-_Snapshot = dict[str, Any]
 
 _IntervalOption = Annotated[
     float | None, typer.Option(metavar="SECONDS", help="Time between updates. Defaults to 5.", min=1, max=3600)
 ]
 _SortOption = Annotated[_SortKey, typer.Option(metavar="KEY", help="Sort instances and tasks by cpu or memory.")]
+
+
+class _Provider(TypedDict):
+    id: str
+    type: str
+    status: str
+    capacity: schemas.Capacity
+    reserved: schemas.Resources
+
+
+class _Workload(TypedDict):
+    kind: str
+    name: str
+    provider_id: str
+    uptime_s: float | None
+    usage: schemas.Usage
+    app: NotRequired[str]
+    task_id: NotRequired[str]
+
+
+class _Snapshot(TypedDict):
+    node: str
+    host: schemas.HostUsage
+    history: schemas.HostUsageHistory
+    providers: list[_Provider]
+    workloads: list[_Workload]
 
 
 def show_top(
@@ -72,14 +98,19 @@ def fetch_snapshot(session: CliSession, sort: _SortKey) -> _Snapshot:
         _describe_workload("task", each["name"] or each["id"], each) | {"task_id": each["id"]}
         for each in get("usage", "tasks")["tasks"]
     ]
-    metric = "cpu_millis" if sort == "cpu" else "memory_bytes"
+    metric: Metric = "cpu_millis" if sort == "cpu" else "memory_bytes"
     return {
         "node": get("node")["node"],
         "host": get("host", "usage"),
         "history": get("host", "usage", "history", range="15m"),
         "providers": [
-            {"id": each["info"]["id"], "type": each["info"]["type"]}
-            | {key: each[key] for key in ("status", "capacity", "reserved")}
+            {
+                "id": each["info"]["id"],
+                "type": each["info"]["type"],
+                "status": each["status"],
+                "capacity": each["capacity"],
+                "reserved": each["reserved"],
+            }
             for each in get("providers")["providers"]
         ],
         "workloads": sorted(instances + tasks, key=lambda each: (-(each["usage"][metric] or 0), each["name"])),
@@ -136,38 +167,49 @@ def _run_live_view(session: CliSession, snapshot: _Snapshot, sort: _SortKey, int
                 problem = [Text(f"{to_single_line(error.message)} Retrying.", style="bold red")]
 
 
-def _describe_workload(kind: str, name: str, found: dict[str, Any]) -> dict[str, Any]:
-    return {"kind": kind, "name": name} | {key: found[key] for key in ("provider_id", "uptime_s", "usage")}
+def _describe_workload(kind: str, name: str, found: schemas.InstanceUsage | schemas.TaskUsage) -> _Workload:
+    return {
+        "kind": kind,
+        "name": name,
+        "provider_id": found["provider_id"],
+        "uptime_s": found["uptime_s"],
+        "usage": found["usage"],
+    }
 
 
-def _build_section(columns: Sequence[str], rows: Sequence[Sequence[Any]], empty: str) -> Table | Text:
+def _build_section(columns: Sequence[str], rows: Sequence[Sequence[object]], empty: str) -> Table | Text:
     return build_table(columns, rows) if rows else Text(empty, style="dim")
 
 
-def _list_host_rows(host: dict[str, Any], history: dict[str, Any]) -> Iterator[tuple[Any, ...]]:
-    def draw(metric: str, scale: float) -> Text:
-        return Text(draw_trend(history[metric], scale), style="cyan", no_wrap=True)
+def _list_host_rows(host: schemas.HostUsage, history: schemas.HostUsageHistory) -> Iterator[tuple[object, ...]]:
+    def draw(values: Sequence[float | None], scale: float) -> Text:
+        return Text(draw_trend(values, scale), style="cyan", no_wrap=True)
 
     if cpu := host["cpu"]:
         load = " ".join(f"{each:.2f}" for each in cpu["load_average"])
-        yield "cpu", _format_percent(cpu["percent"]), draw("cpu_percent", 100), f"load {load}"
+        yield "cpu", _format_percent(cpu["percent"]), draw(history["cpu_percent"], 100), f"load {load}"
     for name in ("memory", "disk"):
         if space := host[name]:
             used, free = space["used_bytes"], space["available_bytes"]
-            trend = draw(f"{name}_bytes", used + free)
+            trend = draw(history["memory_bytes"] if name == "memory" else history["disk_bytes"], used + free)
             yield name, _format_percent(space["percent"]), trend, f"{format_bytes(free)} free"
-    for name in ("received", "sent") if host["network"] else ():
-        metric = f"{name}_bytes_per_s"
-        peak = max((value for value in history[metric] if value is not None), default=0)
-        trend = draw(metric, max(peak, _MIN_NETWORK_SCALE))
-        yield name, format_metric(host["network"], metric), trend, f"peak {format_bytes(peak)}/s"
+    if network := host["network"]:
+        for metric in ("received_bytes_per_s", "sent_bytes_per_s"):
+            peak = max((value for value in history[metric] if value is not None), default=0)
+            trend = draw(history[metric], max(peak, _MIN_NETWORK_SCALE))
+            yield (
+                metric.partition("_")[0],
+                f"{format_bytes(network[metric])}/s",
+                trend,
+                f"peak {format_bytes(peak)}/s",
+            )
 
 
 def _format_percent(percent: float) -> Text:
     return Text(f"{percent:.1f}%", style="bold red" if percent >= 95 else "yellow" if percent >= 80 else "")
 
 
-def _format_provider(provider: dict[str, Any]) -> tuple[Any, ...]:
+def _format_provider(provider: _Provider) -> tuple[object, ...]:
     amounts = (provider["capacity"]["total"], provider["capacity"]["used"], provider["reserved"])
     return (
         to_single_line(provider["id"]),
@@ -177,7 +219,7 @@ def _format_provider(provider: dict[str, Any]) -> tuple[Any, ...]:
     )
 
 
-def _format_workload(workload: dict[str, Any]) -> tuple[str, ...]:
+def _format_workload(workload: _Workload) -> tuple[str, ...]:
     name, task_id = workload["name"], workload.get("task_id")
     return (
         name if task_id in (None, name) else f"{name} ({task_id})",

@@ -1,7 +1,7 @@
 """The `endpoints` and `routes` commands."""
 
 import re
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -17,7 +17,8 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.apps import TRAFFIC_COLUMNS, format_traffic, has_recent_traffic
 from iarnet.cli.output import colorize_status
-from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.rest import schemas
+from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 
 _BACKEND_PATTERN = re.compile(
@@ -48,7 +49,7 @@ _RouteArgument = Annotated[
 def list_endpoints(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     """List gateway endpoints with their health and load."""
     session = get_session(ctx)
-    found = _fetch(session, "endpoints", app)
+    found = session.client.get("communication", "endpoints", app=None if app is None else validate_app_name(app))
     if session.output.json:
         return session.output.print_json(found)
     if found["problem"]:
@@ -61,7 +62,7 @@ def list_endpoints(ctx: typer.Context, app: AppFilterArgument = None) -> None:
 def list_routes(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     """List routes, including those created by deployments."""
     session = get_session(ctx)
-    found = _fetch(session, "routes", app)
+    found = session.client.get("communication", "routes", app=None if app is None else validate_app_name(app))
     if session.output.json:
         return session.output.print_json(found)
     if not found["routes"]:
@@ -151,14 +152,7 @@ def remove_route(ctx: typer.Context, route: _RouteArgument, yes: YesOption = Fal
     session.output.print_result({"id": route, "removed": True}, f"Removed route {route}.")
 
 
-def _fetch(session: CliSession, resource: str, app: str | None) -> dict[str, Any]:
-    found: dict[str, Any] = session.client.get(
-        "communication", resource, app=validate_app_name(app) if app is not None else None
-    )
-    return found
-
-
-def _parse_backend(text: str) -> dict[str, Any]:
+def _parse_backend(text: str) -> dict[str, object]:
     """Parse a backend such as `api:8080@r3=10`. Raises `InvalidInput`."""
     match = _BACKEND_PATTERN.fullmatch(text)
     if match is None:
@@ -168,7 +162,7 @@ def _parse_backend(text: str) -> dict[str, Any]:
     return {"component": match["component"], **numbers}
 
 
-def _endpoint_row(endpoint: dict[str, Any]) -> tuple[Any, ...]:
+def _endpoint_row(endpoint: schemas.EndpointView) -> tuple[object, ...]:
     ports = ",".join(str(p["port"]) for p in endpoint["ports"])
     host = f"[{endpoint['address']}]" if ":" in endpoint["address"] else endpoint["address"]
     return (
@@ -183,14 +177,14 @@ def _endpoint_row(endpoint: dict[str, Any]) -> tuple[Any, ...]:
     )
 
 
-def _format_load(load: dict[str, Any] | None) -> tuple[str, str, str]:
+def _format_load(load: schemas.EndpointLoad | None) -> tuple[str, str, str]:
     if load is None:
         return ("", "", "")
     active = f"{load['requests']} on {load['connections']} connections"
     return (active, str(load["requests_total"]), str(load["errors_total"]))
 
 
-def _route_row(route: dict[str, Any]) -> tuple[str, ...]:
+def _route_row(route: schemas.RouteView) -> tuple[str, ...]:
     return (
         route["id"],
         f"{route['app']}/{route['component']}",
@@ -202,17 +196,18 @@ def _route_row(route: dict[str, Any]) -> tuple[str, ...]:
     )
 
 
-def _circuit_breaker_notes(route: dict[str, Any]) -> list[str]:
+def _circuit_breaker_notes(route: schemas.RouteView) -> list[str]:
     """Describe the route's open circuit breakers and its rejection count."""
     full = [
-        f"circuit breaker open: limit of {route['limits'][limit]} concurrent {limit} reached"
-        for limit in route["full"]
+        f"circuit breaker open: limit of {count} concurrent {limit} reached"
+        for limit, count in (route["limits"] or {}).items()
+        if limit in route["full"]
     ]
     rejected = [f"{route['refused_total']} rejected by circuit breakers"] if route["refused_total"] else []
     return full + rejected
 
 
-def _format_match(route: dict[str, Any]) -> str:
+def _format_match(route: schemas.RouteView) -> str:
     """Format a route's match, such as `http api:8080/orders host=shop.example x-beta=yes`."""
     address = route["inside"] or f"{route['component']}:{route['port']}"
     conditions = [f"host={host}" for host in route["hosts"]]
@@ -222,7 +217,7 @@ def _format_match(route: dict[str, Any]) -> str:
     return " ".join([route["protocol"] or "", f"{address}{path}", *conditions]).strip()
 
 
-def _format_backends(route: dict[str, Any]) -> str:
+def _format_backends(route: schemas.RouteView) -> str:
     """Format a route's backends, such as `api 90%, api@r3 10%, mirror audit`."""
     total = sum(b["weight"] for b in route["to"])
     shares = [
@@ -232,6 +227,6 @@ def _format_backends(route: dict[str, Any]) -> str:
     return ", ".join(shares + ([f"mirror {route['mirror']}"] if route["mirror"] else []))
 
 
-def _format_backend(backend: dict[str, Any]) -> str:
+def _format_backend(backend: schemas.RouteBackend) -> str:
     port = f":{backend['port']}" if backend["port"] else ""
     return f"{backend['component']}{port}" + (f"@r{backend['revision']}" if backend["revision"] else "")

@@ -1,13 +1,25 @@
 """The `usage` command."""
 
 from collections.abc import Callable, Sequence
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 import typer
 
 from iarnet.cli.output import colorize_status
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
+
+Metric = Literal[
+    "cpu_millis",
+    "memory_bytes",
+    "received_bytes_per_s",
+    "sent_bytes_per_s",
+    "requests_per_s",
+    "error_share",
+    "mean_s",
+    "p95_s",
+]
 
 _NOT_MEASURED = "-"
 _RESOURCE_COLUMNS = ("cpu", "memory", "received", "sent")
@@ -34,24 +46,27 @@ def show_usage(
         raise InvalidInput(
             "APP and --provider cannot be combined.", where="--provider", hint="Pass only one of them."
         )
-    subject = ("apps", app) if app else ("providers", provider) if provider else ()
-    if span and not subject:
+    if span and not (app or provider):
         hint = "Pass APP or --provider."
         raise InvalidInput("--since requires an application or a provider.", where="--since", hint=hint)
-    if not subject:
+    if app and span:
+        return _print_history(session, session.client.get("apps", app, "usage", "history", range=span), span)
+    if app:
+        return _print_instances(session, session.client.get("apps", app, "usage"))
+    if not provider:
         return _print_apps(session)
-    found = session.client.get(*subject, "usage", *(("history",) if span else ()), range=span)
+    if span:
+        return _print_history(
+            session, session.client.get("providers", provider, "usage", "history", range=span), span
+        )
+    found = session.client.get("providers", provider, "usage")
     if session.output.json:
         return session.output.print_json(found)
-    if span:
-        return _print_history(session, found, span)
-    if app:
-        return _print_instances(session, found)
     rows = [(name, *_format_resources(found[name])) for name in ("machine", "applications")]
     return session.output.print_table(("scope", *_RESOURCE_COLUMNS), rows)
 
 
-def format_instance_uptime(instances: Sequence[dict[str, Any]]) -> str:
+def format_instance_uptime(instances: Sequence[schemas.InstanceUsage]) -> str:
     """Format the uptime of the instance that started last, or return "" if none runs."""
     from iarnet.models.quantity import format_uptime
 
@@ -75,9 +90,9 @@ def _print_apps(session: CliSession) -> None:
     return session.output.print_table(("app", "instances", *_RESOURCE_COLUMNS, "requests"), rows)
 
 
-def _print_instances(session: CliSession, found: dict[str, Any]) -> None:
-    if not found["instances"]:
-        return session.output.print_text(f"{found['app']} has no instances.")
+def _print_instances(session: CliSession, found: schemas.AppUsage) -> None:
+    if session.output.json or not found["instances"]:
+        return session.output.print_result(found, f"{found['app']} has no instances.")
     rows = [
         (
             *(each["name"], each["provider_id"], colorize_status(each["state"])),
@@ -90,25 +105,25 @@ def _print_instances(session: CliSession, found: dict[str, Any]) -> None:
     )
 
 
-def _print_history(session: CliSession, found: dict[str, Any], span: str) -> None:
+def _print_history(session: CliSession, found: schemas.UsageHistory, span: str) -> None:
     rows = [
         (series["name"], label, *map(format_value, (min(values), sum(values) / len(values), max(values))))
         for series in found["series"]
         for metric, (label, format_value) in _METRICS.items()
         if (values := [value for value in series[metric] or () if value is not None])
     ]
-    if not rows:
-        return session.output.print_text(f"No usage was recorded in the last {span}.")
+    if session.output.json or not rows:
+        return session.output.print_result(found, f"No usage was recorded in the last {span}.")
     return session.output.print_table(("name", "metric", "min", "mean", "max"), rows)
 
 
-def _format_resources(usage: dict[str, Any]) -> list[str]:
+def _format_resources(usage: schemas.Usage) -> list[str]:
     return [format_metric(usage, metric) for metric, (label, _) in _METRICS.items() if label in _RESOURCE_COLUMNS]
 
 
-def format_metric(usage: dict[str, Any], metric: str) -> str:
+def format_metric(usage: schemas.Usage, metric: Metric) -> str:
     """Format one metric of a usage, or return a dash if it was not measured."""
-    return _NOT_MEASURED if usage[metric] is None else _METRICS[metric][1](usage[metric])
+    return _NOT_MEASURED if (value := usage[metric]) is None else _METRICS[metric][1](value)
 
 
 def format_bytes(amount: float) -> str:
@@ -119,7 +134,7 @@ def format_bytes(amount: float) -> str:
     return f"{amount:.0f} B"
 
 
-_METRICS: dict[str, tuple[str, Callable[[float], str]]] = {
+_METRICS: dict[Metric, tuple[str, Callable[[float], str]]] = {
     "cpu_millis": ("cpu", lambda millis: f"{millis:.0f}m"),
     "memory_bytes": ("memory", format_bytes),
     "received_bytes_per_s": ("received", lambda rate: f"{format_bytes(rate)}/s"),

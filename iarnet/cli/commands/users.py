@@ -1,14 +1,15 @@
 """The `users` commands. Passwords are read from a prompt or standard input, because others can see arguments."""
 
 import sys
-from collections.abc import Callable
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.command_groups import Command
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.output import to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
@@ -114,7 +115,7 @@ def remove_user(ctx: typer.Context, name: _UserArgument, yes: YesOption = False)
     session.output.print_result({"name": name, "removed": True}, f"Removed {name}.{note}")
 
 
-COMMANDS: dict[str, Callable[..., None]] = {
+COMMANDS: dict[str, Command] = {
     "ls": list_users,
     "create": add_user,
     "passwd": set_password,
@@ -126,7 +127,7 @@ COMMANDS: dict[str, Callable[..., None]] = {
 }
 
 
-def _update_user(ctx: typer.Context, name: str, changes: dict[str, Any], text: str) -> None:
+def _update_user(ctx: typer.Context, name: str, changes: dict[str, object], text: str) -> None:
     session = get_session(ctx)
     session.output.print_result(session.client.patch("users", name, body=changes), text)
 
@@ -137,7 +138,7 @@ def _read_new_password(session: CliSession) -> str:
     return read_secret_value(session)
 
 
-def _format_user(user: dict[str, Any]) -> tuple[str, ...]:
+def _format_user(user: schemas.User) -> tuple[str, ...]:
     method = "single sign-on" if user["issuer"] else "password" if user["has_password"] else "API tokens only"
     signed_in = f"{user['signed_in_at'][:16].replace('T', ' ')} UTC" if user["signed_in_at"] else "never"
     groups = to_single_line(", ".join(user["groups"]))

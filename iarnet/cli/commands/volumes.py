@@ -1,7 +1,7 @@
 """The `volumes` commands."""
 
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -16,6 +16,7 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.backups import format_time
 from iarnet.cli.commands.changes import report_outcome
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 
@@ -66,7 +67,8 @@ def delete_volume(
             hint="Use APP/COMPONENT/VOLUME, as `iarnet volumes ls` shows it.",
         )
     confirm_action(session, f"Delete volume {name} and its data?", yes=yes)
-    session.client.delete("volumes", *parts, provider=provider or None, force=force)
+    app, component, volume = parts
+    session.client.delete("volumes", app, component, volume, provider=provider or None, force=force)
     session.output.print_result({"name": name, "removed": True}, f"Deleted volume {name}.")
 
 
@@ -149,7 +151,7 @@ def delete_saved_files(ctx: typer.Context, app: AppArgument, id: _FilesArgument,
     session.output.print_result({"id": id, "removed": True}, f"Deleted the saved files {id}.")
 
 
-def _format_saved_files(saved: dict[str, Any]) -> tuple[str, ...]:
+def _format_saved_files(saved: schemas.SavedFiles) -> tuple[str, ...]:
     from iarnet.models.quantity import format_size
 
     paths = ", ".join(f"{each} (restored)" if each in saved["restored"] else each for each in saved["directories"])
@@ -158,7 +160,7 @@ def _format_saved_files(saved: dict[str, Any]) -> tuple[str, ...]:
     return (saved["id"], saved["app"], saved["component"], paths or "unknown", size, storage, expires)
 
 
-def _row(volume: dict[str, Any]) -> tuple[str, ...]:
+def _row(volume: schemas.VolumeView) -> tuple[str, ...]:
     from iarnet.models.quantity import format_size
 
     size = "unknown" if volume["size_bytes"] is None else format_size(volume["size_bytes"])

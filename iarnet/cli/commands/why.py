@@ -1,13 +1,14 @@
 """The `why` command."""
 
 from collections.abc import Sequence
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import AppArgument, ComponentOption, validate_app_name, validate_component_name
 from iarnet.cli.commands.tasks import format_resources
 from iarnet.cli.output import ConsoleOutput, to_single_line
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import NotFound
 from iarnet.models.explanation import AppExplanation, DeviceOption, PlacementRecord, TaskExplanation, WaitExplanation
@@ -46,7 +47,7 @@ def explain_task(
     return _print_task(session.output, TaskExplanation.model_validate(found, extra="ignore"))
 
 
-def _select_attempt(found: dict[str, Any], subject: str, attempt: int) -> dict[str, Any]:
+def _select_attempt(found: schemas.TaskExplanation, subject: str, attempt: int) -> schemas.TaskExplanation:
     if selected := [record for record in found["placements"] if record["attempt"] == attempt]:
         return found | {"placements": selected, "waiting": None}
     hint = f"`iarnet tasks why {subject} --json` lists the stored decisions."

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated
 
 from pydantic import AwareDatetime, Field
 
@@ -23,6 +23,7 @@ from iarnet.cli.mcp_server.arguments import (
     WorkflowId,
 )
 from iarnet.cli.mcp_server.runs import poll_run
+from iarnet.cli.rest import schemas
 from iarnet.models.app import AppStatus
 from iarnet.models.base import ComponentName
 
@@ -76,7 +77,7 @@ class ReadTools:
     def list_providers(self) -> results.ProviderList:
         """List the Docker engines, clusters and peers that run instances, with their health and capacity."""
         states = self.connect().get("providers")["providers"]
-        providers = [each["info"] | each["health"] | each["capacity"] | each for each in states]
+        providers = [{**each["info"], **each["health"], **each["capacity"], **each} for each in states]
         return results.ProviderList.model_validate({"providers": providers})
 
     def read_logs(
@@ -112,7 +113,7 @@ class ReadTools:
         current = client.get("apps", app)
         deployment = client.get("deployments", f"{app}.{number}") if number else _find_last_failure(client, app)
         events = client.get("apps", app, "events", "recent", limit=_EXPLAINED_EVENTS)["events"]
-        progress = (deployment or {}).get("progress") or {}
+        progress = deployment["progress"] if deployment else None
         if deployment:
             start = datetime.fromisoformat(deployment["started_at"])
             events = [each for each in events if datetime.fromisoformat(each["time"]) >= start]
@@ -120,8 +121,8 @@ class ReadTools:
             summary=_summarize_failure(current, deployment),
             app=current,
             deployment=deployment,
-            components=progress.get("components", []),
-            rollback_leftovers=progress.get("rollback_leftovers", []),
+            components=progress["components"] if progress else [],
+            rollback_leftovers=progress["rollback_leftovers"] if progress else [],
             events=events,
         )
 
@@ -146,12 +147,12 @@ class ReadTools:
         return await poll_run(self.connect(), workflow_id, run_id, wait_s=wait_s)
 
 
-def _find_last_failure(client: ApiClient, app: str) -> Any:
+def _find_last_failure(client: ApiClient, app: str) -> schemas.Deployment | None:
     pages = [client.get("apps", app, "deployments", status=status, limit=1) for status in _FAILED_STATUSES]
     return max((each for page in pages for each in page["deployments"]), key=lambda d: d["number"], default=None)
 
 
-def _summarize_failure(app: dict[str, Any], deployment: dict[str, Any] | None) -> str:
+def _summarize_failure(app: schemas.AppView, deployment: schemas.Deployment | None) -> str:
     state = f"The status of {app['name']} is now {app['status']}."
     if deployment is None:
         return f"No deployment has failed. {state}"

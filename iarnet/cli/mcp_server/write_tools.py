@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Annotated, Any
+from typing import Annotated
 
 from pydantic import Field
 
@@ -11,6 +11,7 @@ from iarnet.cli.client import ApiClient
 from iarnet.cli.mcp_server.arguments import DEFAULT_WAIT_S, App, Commit, Number, OnFailure, Settings, WaitSeconds
 from iarnet.cli.mcp_server.results import Run
 from iarnet.cli.mcp_server.runs import poll_run
+from iarnet.cli.rest import schemas
 from iarnet.errors import IarnetError
 
 
@@ -29,11 +30,12 @@ class WriteTools:
         wait_s: WaitSeconds = DEFAULT_WAIT_S,
     ) -> Run:
         """Create an application and import its repository. Nothing runs until `deploy_app` is called."""
-        return await self._start_run(("apps",), {"name": app, "url": url, "ref": ref, "subdir": subdir}, wait_s)
+        body = {"name": app, "url": url, "ref": ref, "subdir": subdir}
+        return await self._start_run(lambda client: client.post("apps", body=body), wait_s)
 
     async def import_app(self, app: App, wait_s: WaitSeconds = DEFAULT_WAIT_S) -> Run:
         """Fetch an application's latest commit, to pass it to `plan_deployment` and `deploy_app`."""
-        return await self._start_run(("apps", app, "import"), {}, wait_s)
+        return await self._start_run(lambda client: client.post("apps", app, "import"), wait_s)
 
     async def deploy_app(
         self,
@@ -48,7 +50,7 @@ class WriteTools:
     ) -> Run:
         """Deploy an application, replacing the instances that changed. `settings` also apply to later deployments."""
         body = {"fetch": commit is None, "commit": commit, "settings": settings or {}, "on_failure": on_failure}
-        return await self._start_run(("apps", app, "deploy"), body, wait_s)
+        return await self._start_run(lambda client: client.post("apps", app, "deploy", body=body), wait_s)
 
     async def roll_back_app(
         self,
@@ -57,11 +59,13 @@ class WriteTools:
         wait_s: WaitSeconds = DEFAULT_WAIT_S,
     ) -> Run:
         """Deploy an earlier revision of an application. The data in its volumes is not restored."""
-        return await self._start_run(("apps", app, "rollback"), {"revision": revision}, wait_s)
+        return await self._start_run(
+            lambda client: client.post("apps", app, "rollback", body={"revision": revision}), wait_s
+        )
 
-    async def _start_run(self, path: tuple[str, ...], body: dict[str, Any], wait_s: int) -> Run:
+    async def _start_run(self, start: Callable[[ApiClient], schemas.RunAccepted], wait_s: int) -> Run:
         client = self.connect()
-        run = await asyncio.to_thread(client.post, *path, body=body)
+        run = await asyncio.to_thread(start, client)
         try:
             return await poll_run(client, run["workflow_id"], run["run_id"], wait_s=wait_s)
         except IarnetError as error:

@@ -17,11 +17,13 @@ from rich.console import Console
 from typer.testing import CliRunner
 
 from iarnet.cli.progress import LiveTableRenderer
+from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.workflow_io import ChangeResult
 from tests.support.cli import app as program
 
 RUN = {"workflow_id": "change.shop", "run_id": "r", "url": "", "follow": "/api/v1/runs/change.shop/r"}
 WEB = {"component": "web", "phase": "starting", "detail": "", "provider_id": "memory", "instance": ""}
-PROGRESS = {"app": "shop", "status": "running", "step": "deploying", "components": [WEB], "failure": None}
+PROGRESS = DeploymentProgress(app="shop", step="deploying", components=[WEB]).model_dump(mode="json")
 
 
 def message(event, data):
@@ -32,10 +34,10 @@ def message(event, data):
 def flaky():
     """Serve an API that drops the first two progress streams and completes the third."""
     api, seen = FastAPI(), []
-    done = {
-        "progress": PROGRESS | {"status": "succeeded"},
-        "result": {"addresses": {"web": "http://here:1"}, "on_all_interfaces": []},
-    }
+    result = ChangeResult(
+        app="shop", deployment_id="shop.1", revision=1, status="succeeded", addresses={"web": "http://here:1"}
+    )
+    done = {"progress": PROGRESS | {"status": "succeeded"}, "result": result.model_dump(mode="json")}
 
     @api.post("/api/v1/apps/shop/stop")
     def stop():

@@ -22415,6 +22415,228 @@ export interface components {
             log: string[];
         };
         /**
+         * AnalyzeResult
+         * @description Summary of an analysis. `cached` means that a stored result was reused.
+         */
+        AnalyzeResult: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Commit
+             * @default
+             */
+            commit: string;
+            /** Tree */
+            tree: string;
+            /** Components */
+            components: string[];
+            /** Edges */
+            edges: number;
+            /**
+             * Warnings
+             * @default []
+             */
+            warnings: string[];
+            /** Cached */
+            cached: boolean;
+            /**
+             * Variables Digest
+             * @default
+             */
+            variables_digest: string;
+        };
+        /**
+         * BackupResult
+         * @description Result of `BackupApp`. A run that does not produce a complete backup fails.
+         */
+        BackupResult: {
+            /**
+             * Id
+             * @example 3f9c1a7be204
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Target
+             * @example offsite
+             */
+            target: string;
+            /** Size Bytes */
+            size_bytes: number;
+        };
+        /**
+         * BindingResult
+         * @description Result of `BindResource` and `UnbindResource`. `revision` is 0 if the application is not running.
+         */
+        BindingResult: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Resource
+             * @example shop
+             */
+            resource: string;
+            /**
+             * Revision
+             * @default 0
+             */
+            revision: number;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+        };
+        /**
+         * ChangeResult
+         * @description Result of a deployment, stop or deletion.
+         *
+         *     `addresses` holds the published URL of each component, and `on_all_interfaces` those that are not limited to one
+         *     address of the host. `rollout` is the ID of the application's open rollout, if it has one.
+         */
+        ChangeResult: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Deployment Id */
+            deployment_id: string;
+            /** Revision */
+            revision: number;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "running" | "succeeded" | "failed" | "rolled-back" | "cancelled";
+            /**
+             * Addresses
+             * @default {}
+             */
+            addresses: {
+                [key: string]: string;
+            };
+            /**
+             * On All Interfaces
+             * @default []
+             */
+            on_all_interfaces: string[];
+            /**
+             * Duration S
+             * @default 0
+             */
+            duration_s: number;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+            /**
+             * Rollout
+             * @default
+             */
+            rollout: string;
+        };
+        /**
+         * ImportAppResult
+         * @description Result of `ImportApp`: the imported commit, and whether it differs from the previous import.
+         */
+        ImportAppResult: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Commit */
+            commit: string;
+            /** Tree */
+            tree: string;
+            /** Changed */
+            changed: boolean;
+        };
+        /**
+         * LogMarker
+         * @description The empty data of the events `position` and `end`.
+         */
+        LogMarker: Record<string, never>;
+        /**
+         * ResourceResult
+         * @description Result of `DeployResource`, `UpgradeResource` and `DeleteResource`.
+         */
+        ResourceResult: {
+            /**
+             * Resource
+             * @example shop
+             */
+            resource: string;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+        };
+        /**
+         * RestoreResult
+         * @description Result of `RestoreBackup`. A run with a `failure` raises it instead.
+         */
+        RestoreResult: {
+            /**
+             * Id
+             * @example 3f9c1a7be204
+             */
+            id: string;
+            /**
+             * Previous Backup Id
+             * @default null
+             */
+            previous_backup_id: string | null;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+            /** @default null */
+            failure: components["schemas"]["DeploymentFailure"] | null;
+        };
+        /**
+         * RotationResult
+         * @description Result of `RotateCredentials`: the applications that were restarted, in order.
+         */
+        RotationResult: {
+            /**
+             * Resource
+             * @example shop
+             */
+            resource: string;
+            /**
+             * Restarted
+             * @default []
+             */
+            restarted: string[];
+        };
+        /**
+         * RunEnd
+         * @description The final event of a run. `result` is the workflow's return value, or None if it failed.
+         */
+        RunEnd: {
+            progress: components["schemas"]["DeploymentProgress"];
+            /**
+             * Result
+             * @default null
+             */
+            result: components["schemas"]["ImportAppResult"] | components["schemas"]["AnalyzeResult"] | components["schemas"]["Placement"] | components["schemas"]["Plan"] | components["schemas"]["ChangeResult"] | components["schemas"]["AdoptResult"] | components["schemas"]["BackupResult"] | components["schemas"]["RestoreResult"] | components["schemas"]["ResourceResult"] | components["schemas"]["BindingResult"] | components["schemas"]["RotationResult"] | null;
+        };
+        /**
          * CompatClaimSpec
          * @description An image and a number of GPUs, which may be a fraction of one.
          */

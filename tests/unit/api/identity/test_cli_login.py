@@ -125,7 +125,7 @@ async def test_streams_use_a_renewed_token(ada: Cli, api: httpx.AsyncClient, clo
     def open_streams() -> None:
         clock.advance(minutes=20)
         with closing(client.follow("apps", "shop", "events", follow=True)) as events:
-            assert next(events)[1]["kind"] == "deployed"
+            assert next(events)["data"]["kind"] == "deployed"
         clock.advance(minutes=20)
         with client.open_websocket("apps", "shop", "components", "web", "exec", body={"command": ["true"]}):
             pass
