@@ -20,7 +20,7 @@ def main() -> None:
 
 
 def _load_program(arguments: list[str]) -> Callable[[], None]:
-    """Load all commands, except for a plain `status [APP]`, which people and scripts repeat (decision 0206)."""
+    """Load the parser, except for a plain `status [APP]`, which people and scripts repeat (decision 0206)."""
     if arguments[:1] != ["status"] or len(arguments) > 2 or arguments[-1][:1] in ("", "-"):
         from iarnet.cli.main import main as run
 

@@ -1,11 +1,12 @@
 """Turns the command tree into Typer commands and groups."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import typer
 from typer.core import TyperGroup, TyperOption
+from typer.main import get_group
 
 from iarnet.cli.app_selection import add_app_selection
 from iarnet.cli.help import PlainHelpCommand
@@ -106,7 +107,32 @@ class LeafCommand(PlainHelpCommand):
         return len(args)
 
 
-def add_commands(parent: typer.Typer, commands: Mapping[str, Command]) -> None:
+class LazyCommands(MutableMapping[str, Any]):
+    """The subcommands of a group, each of which is loaded and built when it is first looked up."""
+
+    def __init__(self, loaders: Mapping[str, Callable[[], Command]]) -> None:
+        self._loaders = loaders
+        self._built: dict[str, Any] = dict.fromkeys(loaders)
+
+    def __getitem__(self, name: str) -> Any:
+        if self._built[name] is None:
+            self._built[name] = _build_command(name, self._loaders[name]())
+        return self._built[name]
+
+    def __setitem__(self, name: str, command: Any) -> None:
+        self._built[name] = command
+
+    def __delitem__(self, name: str) -> None:
+        del self._built[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._built)
+
+    def __len__(self) -> int:
+        return len(self._built)
+
+
+def _add_commands(parent: typer.Typer, commands: Mapping[str, Command]) -> None:
     """Register commands, and the subcommands of groups, in the given order."""
     for name, command in commands.items():
         if isinstance(command, Group):
@@ -126,10 +152,16 @@ def walk_commands(group: TyperGroup, path: tuple[str, ...] = ()) -> Iterator[tup
             yield from walk_commands(command, (*path, name))
 
 
+def _build_command(name: str, command: Command) -> Any:
+    parent = typer.Typer(rich_markup_mode=None)
+    _add_commands(parent, {name: command})
+    return get_group(parent).commands[name]
+
+
 def _build_group(group: Group) -> typer.Typer:
     summary = f"{group.summary}\n\nThe default command is `ls`." if "ls" in group.commands else group.summary
     built = typer.Typer(help=summary, cls=CommandGroup, no_args_is_help=True, rich_markup_mode=None)
-    add_commands(built, group.commands)
+    _add_commands(built, group.commands)
     return built
 
 

@@ -1,80 +1,9 @@
-"""The commands of the `iarnet` CLI, and the sections of its help."""
+"""The commands of the `iarnet` CLI, and the sections of its help.
+
+Each top-level command imports its modules only when it is used (decision 0206).
+"""
 
 from iarnet.cli.command_groups import Command, Group, OptionsFirst
-from iarnet.cli.commands import (
-    adopt,
-    alert_rules,
-    alerts,
-    allocations,
-    analyze,
-    app_details,
-    apps,
-    audit,
-    autoscale,
-    availability,
-    backup_policies,
-    backups,
-    bindings,
-    ca,
-    changes,
-    claims,
-    code,
-    console,
-    contexts,
-    costs,
-    doctor,
-    domains,
-    down,
-    drain,
-    env,
-    environments,
-    events,
-    exec,
-    firewall,
-    gpus,
-    groups,
-    host,
-    jobs,
-    leases,
-    login,
-    logs,
-    mcp,
-    moves,
-    network,
-    node,
-    node_backups,
-    peers,
-    pools,
-    port_forward,
-    projects,
-    providers,
-    prune,
-    push,
-    quotas,
-    reconcile,
-    registries,
-    repository,
-    resources,
-    roles,
-    rollouts,
-    run,
-    scheduler,
-    secrets,
-    services,
-    simulate,
-    task_files,
-    task_templates,
-    tasks,
-    temporal,
-    temporal_rebuild,
-    tokens,
-    top,
-    traffic,
-    usage,
-    users,
-    volumes,
-    why,
-)
 
 HELP_SECTIONS = {
     "Start": ("up", "down", "doctor", "login", "logout", "context"),
@@ -85,27 +14,128 @@ HELP_SECTIONS = {
     "Operate": ("providers", "network", "admin", "node"),
 }
 
-COMMANDS: dict[str, Command] = {
-    "up": node.start_node,
-    "down": down.stop_node,
-    "doctor": doctor.run_doctor,
-    "login": login.log_in,
-    "logout": login.log_out,
-    "context": Group(
+
+def _load_up() -> Command:
+    from iarnet.cli.commands import node
+
+    return node.start_node
+
+
+def _load_down() -> Command:
+    from iarnet.cli.commands import down
+
+    return down.stop_node
+
+
+def _load_doctor() -> Command:
+    from iarnet.cli.commands import doctor
+
+    return doctor.run_doctor
+
+
+def _load_login() -> Command:
+    from iarnet.cli.commands import login
+
+    return login.log_in
+
+
+def _load_logout() -> Command:
+    from iarnet.cli.commands import login
+
+    return login.log_out
+
+
+def _load_context() -> Command:
+    from iarnet.cli.commands import contexts, login
+
+    return Group(
         "List and select the nodes that you are signed in to.", {**contexts.COMMANDS, "show": login.show_caller}
-    ),
-    "analyze": analyze.analyze,
-    "plan": apps.show_plan,
-    "deploy": changes.deploy_app,
-    "retry": changes.retry_app,
-    "rollback": changes.roll_back_app,
-    "status": apps.show_status,
-    "logs": logs.show_logs,
-    "exec": OptionsFirst(exec.exec_command, argument_index=1),
-    "scale": changes.scale_app,
-    "open": console.open_app,
-    "run": OptionsFirst(run.run_task),
-    "apps": Group(
+    )
+
+
+def _load_analyze() -> Command:
+    from iarnet.cli.commands import analyze
+
+    return analyze.analyze
+
+
+def _load_plan() -> Command:
+    from iarnet.cli.commands import apps
+
+    return apps.show_plan
+
+
+def _load_deploy() -> Command:
+    from iarnet.cli.commands import changes
+
+    return changes.deploy_app
+
+
+def _load_retry() -> Command:
+    from iarnet.cli.commands import changes
+
+    return changes.retry_app
+
+
+def _load_rollback() -> Command:
+    from iarnet.cli.commands import changes
+
+    return changes.roll_back_app
+
+
+def _load_status() -> Command:
+    from iarnet.cli.commands import apps
+
+    return apps.show_status
+
+
+def _load_logs() -> Command:
+    from iarnet.cli.commands import logs
+
+    return logs.show_logs
+
+
+def _load_exec() -> Command:
+    from iarnet.cli.commands import exec
+
+    return OptionsFirst(exec.exec_command, argument_index=1)
+
+
+def _load_scale() -> Command:
+    from iarnet.cli.commands import changes
+
+    return changes.scale_app
+
+
+def _load_open() -> Command:
+    from iarnet.cli.commands import console
+
+    return console.open_app
+
+
+def _load_run() -> Command:
+    from iarnet.cli.commands import run
+
+    return OptionsFirst(run.run_task)
+
+
+def _load_apps() -> Command:
+    from iarnet.cli.commands import (
+        adopt,
+        app_details,
+        apps,
+        autoscale,
+        availability,
+        changes,
+        code,
+        events,
+        moves,
+        port_forward,
+        repository,
+        usage,
+    )
+
+    return Group(
         "List, inspect, start, stop and delete applications.",
         {
             "ls": apps.list_apps,
@@ -140,8 +170,13 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
-    "deployments": Group(
+    )
+
+
+def _load_deployments() -> Command:
+    from iarnet.cli.commands import app_details, apps, changes, node, push, rollouts, why
+
+    return Group(
         "Inspect deployments, steer rollouts and deploy on push.",
         {
             "ls": apps.list_deployments,
@@ -154,8 +189,13 @@ COMMANDS: dict[str, Command] = {
             "rollouts": Group("Follow, promote and abort canary, blue-green and A/B rollouts.", rollouts.COMMANDS),
             "on-push": Group("Deploy on push, by webhook or by polling.", push.COMMANDS),
         },
-    ),
-    "env": Group(
+    )
+
+
+def _load_env() -> Command:
+    from iarnet.cli.commands import env, secrets
+
+    return Group(
         "Manage environment variables and secrets.",
         {
             "ls": env.list_variables,
@@ -167,8 +207,13 @@ COMMANDS: dict[str, Command] = {
                 {"ls": secrets.list_secrets, "set": secrets.set_secret, "rm": secrets.delete_secret},
             ),
         },
-    ),
-    "environments": Group(
+    )
+
+
+def _load_environments() -> Command:
+    from iarnet.cli.commands import environments
+
+    return Group(
         "Manage environments, such as staging, and previews.",
         {
             "ls": environments.list_environments,
@@ -189,8 +234,13 @@ COMMANDS: dict[str, Command] = {
                 {"show": environments.show_preview_policy, "set": environments.configure_previews},
             ),
         },
-    ),
-    "domains": Group(
+    )
+
+
+def _load_domains() -> Command:
+    from iarnet.cli.commands import ca, domains, traffic
+
+    return Group(
         "Manage domains, their certificates and routes.",
         {
             "ls": domains.list_domains,
@@ -202,8 +252,13 @@ COMMANDS: dict[str, Command] = {
                 {"ls": traffic.list_routes, "create": traffic.add_route, "rm": traffic.remove_route},
             ),
         },
-    ),
-    "services": Group(
+    )
+
+
+def _load_services() -> Command:
+    from iarnet.cli.commands import firewall, services, traffic
+
+    return Group(
         "Manage services, their endpoints and firewall rules.",
         {
             "ls": services.list_services,
@@ -230,8 +285,13 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
-    "alerts": Group(
+    )
+
+
+def _load_alerts() -> Command:
+    from iarnet.cli.commands import alert_rules, alerts
+
+    return Group(
         "List alerts, and manage their rules, silences and receivers.",
         {
             "ls": alerts.list_alerts,
@@ -259,8 +319,13 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
-    "resources": Group(
+    )
+
+
+def _load_resources() -> Command:
+    from iarnet.cli.commands import bindings, resources
+
+    return Group(
         "Create and bind databases and stores (alias: db).",
         {
             "ls": resources.list_resources,
@@ -275,8 +340,13 @@ COMMANDS: dict[str, Command] = {
             "bindings": bindings.list_bindings,
             "rotate": bindings.rotate_credentials,
         },
-    ),
-    "volumes": Group(
+    )
+
+
+def _load_volumes() -> Command:
+    from iarnet.cli.commands import moves, volumes
+
+    return Group(
         "List, create, locate and delete volumes.",
         {
             "ls": volumes.list_volumes,
@@ -296,8 +366,13 @@ COMMANDS: dict[str, Command] = {
                 {"ls": moves.list_moves, "confirm": moves.confirm_move, "cancel": moves.cancel_move},
             ),
         },
-    ),
-    "backups": Group(
+    )
+
+
+def _load_backups() -> Command:
+    from iarnet.cli.commands import backup_policies, backups
+
+    return Group(
         "Back up and restore data.",
         {
             "ls": backups.list_backups,
@@ -324,8 +399,13 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
-    "tasks": Group(
+    )
+
+
+def _load_tasks() -> Command:
+    from iarnet.cli.commands import jobs, task_files, task_templates, tasks, why
+
+    return Group(
         "Manage tasks, their templates and scheduled jobs.",
         {
             "ls": tasks.list_tasks,
@@ -360,8 +440,13 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
-    "claims": Group(
+    )
+
+
+def _load_claims() -> Command:
+    from iarnet.cli.commands import claims
+
+    return Group(
         "Claim GPU workstations, which are kept running.",
         {
             "ls": claims.list_claims,
@@ -371,8 +456,13 @@ COMMANDS: dict[str, Command] = {
             "rm": claims.remove_claims,
             "create": OptionsFirst(claims.create_claim),
         },
-    ),
-    "providers": Group(
+    )
+
+
+def _load_providers() -> Command:
+    from iarnet.cli.commands import allocations, drain, gpus, pools, providers, scheduler, simulate
+
+    return Group(
         "Manage providers, GPUs, pools and placement.",
         {
             "ls": providers.list_providers,
@@ -411,8 +501,13 @@ COMMANDS: dict[str, Command] = {
                 {"ls": scheduler.list_policies, "set": scheduler.set_policy, "reset": scheduler.reset_policy},
             ),
         },
-    ),
-    "network": Group(
+    )
+
+
+def _load_network() -> Command:
+    from iarnet.cli.commands import events, groups, leases, network, peers
+
+    return Group(
         "Create, join and manage a network of nodes.",
         {
             **network.COMMANDS,
@@ -432,8 +527,13 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
-    "admin": Group(
+    )
+
+
+def _load_admin() -> Command:
+    from iarnet.cli.commands import audit, costs, projects, quotas, registries, roles, tokens, users
+
+    return Group(
         "Manage users, projects, quotas, costs and registries.",
         {
             "users": Group("List and manage users.", users.COMMANDS),
@@ -472,8 +572,13 @@ COMMANDS: dict[str, Command] = {
                 {"ls": registries.list_registries, "set": registries.log_in, "rm": registries.log_out},
             ),
         },
-    ),
-    "node": Group(
+    )
+
+
+def _load_node() -> Command:
+    from iarnet.cli.commands import host, mcp, node, node_backups, prune, reconcile, temporal, temporal_rebuild, top
+
+    return Group(
         "Inspect, maintain and back up the node.",
         {
             "show": host.show_node_info,
@@ -502,5 +607,41 @@ COMMANDS: dict[str, Command] = {
                 },
             ),
         },
-    ),
+    )
+
+
+COMMANDS = {
+    "up": _load_up,
+    "down": _load_down,
+    "doctor": _load_doctor,
+    "login": _load_login,
+    "logout": _load_logout,
+    "context": _load_context,
+    "analyze": _load_analyze,
+    "plan": _load_plan,
+    "deploy": _load_deploy,
+    "retry": _load_retry,
+    "rollback": _load_rollback,
+    "status": _load_status,
+    "logs": _load_logs,
+    "exec": _load_exec,
+    "scale": _load_scale,
+    "open": _load_open,
+    "run": _load_run,
+    "apps": _load_apps,
+    "deployments": _load_deployments,
+    "env": _load_env,
+    "environments": _load_environments,
+    "domains": _load_domains,
+    "services": _load_services,
+    "alerts": _load_alerts,
+    "resources": _load_resources,
+    "volumes": _load_volumes,
+    "backups": _load_backups,
+    "tasks": _load_tasks,
+    "claims": _load_claims,
+    "providers": _load_providers,
+    "network": _load_network,
+    "admin": _load_admin,
+    "node": _load_node,
 }

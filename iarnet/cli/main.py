@@ -1,11 +1,10 @@
-"""The `iarnet` CLI with all of its commands."""
+"""The `iarnet` CLI."""
 
 from typer.main import get_command
 
-from iarnet.cli.command_tree import COMMANDS
 from iarnet.cli.program import build_app, run_program
 
-app = build_app(COMMANDS)
+app = build_app()
 _program = get_command(app)
 
 

@@ -13,7 +13,8 @@ from typer.core import TyperCommand
 
 from iarnet.cli.app_selection import add_app_selection
 from iarnet.cli.arguments import is_app_name
-from iarnet.cli.command_groups import HELP_OPTIONS, Command, CommandGroup, LeafCommand, add_commands
+from iarnet.cli.command_groups import HELP_OPTIONS, CommandGroup, LazyCommands, LeafCommand
+from iarnet.cli.command_tree import COMMANDS, HELP_SECTIONS
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
 from iarnet.cli.help import format_command_sections
 from iarnet.cli.output import ConsoleOutput
@@ -36,6 +37,10 @@ GLOBAL_OPTIONS = {
 class RootCommandGroup(CommandGroup):
     """Root command group: accepts global options in any position and maps errors to exit codes."""
 
+    def __init__(self, **settings: Any) -> None:
+        super().__init__(**settings)
+        self.commands = LazyCommands(COMMANDS)
+
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move global options to the front, then parse."""
         try:
@@ -47,8 +52,6 @@ class RootCommandGroup(CommandGroup):
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """List the commands by section."""
-        from iarnet.cli.command_tree import HELP_SECTIONS
-
         format_command_sections(self, HELP_SECTIONS, formatter)
 
     def invoke(self, ctx: Any) -> Any:
@@ -57,9 +60,9 @@ class RootCommandGroup(CommandGroup):
             return super().invoke(ctx)
 
 
-def build_app(commands: Mapping[str, Command]) -> typer.Typer:
-    """Return the root command with these subcommands."""
-    root = typer.Typer(
+def build_app() -> typer.Typer:
+    """Return the root command."""
+    return typer.Typer(
         cls=RootCommandGroup,
         callback=_create_session,
         context_settings={"help_option_names": HELP_OPTIONS},
@@ -67,8 +70,6 @@ def build_app(commands: Mapping[str, Command]) -> typer.Typer:
         pretty_exceptions_enable=False,
         rich_markup_mode=None,
     )
-    add_commands(root, commands)
-    return root
 
 
 def run_program(program: Callable[[], object]) -> None:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import typer
 
+from iarnet.cli.optional_imports import hide_module
 from iarnet.cli.output import ConsoleOutput
 from iarnet.config import locations
 from iarnet.errors import InvalidInput, NodeUnreachable, Unauthorized
@@ -150,7 +151,9 @@ class CliSession:
     def create_client(self, address: str, *, ca_file: Path | None = None) -> "ApiClient":
         """Return a client without a token. Without `ca_file`, it also trusts the local node's certificate."""
         # Imported lazily: httpx would add a tenth to the import time of a node, which needs no client.
-        from iarnet.cli.client import ApiClient
+        # If it finds Click, it also imports its own command line and Pygments.
+        with hide_module("click"):
+            from iarnet.cli.client import ApiClient
 
         ca_file = ca_file or self._node_files.certificate
         return ApiClient(address, "", ca_file, notify=partial(self.output.print_note, style="yellow"))
@@ -192,8 +195,6 @@ class CliSession:
         return (self.server or ("" if self.context else self.environ.get("IARNET_SERVER", ""))).rstrip("/")
 
     def _create_context_client(self, name: str, context: "Context", project: str | None) -> "ApiClient":
-        from iarnet.cli.session_tokens import SessionTokens
-
         anonymous, credential = self.create_client(context.server, ca_file=context.ca_file), context.credential
         client = replace(anonymous, project=context.project if project is None else project or None)
         if self.token:
@@ -203,6 +204,8 @@ class CliSession:
             raise Unauthorized(f"You are not signed in to the context {name}.", where=context.server, hint=hint)
         if not credential.refresh_token:
             return replace(client, token=credential.token)
+        from iarnet.cli.session_tokens import SessionTokens
+
         return replace(client, session=SessionTokens(self.context_file, name, credential, anonymous))
 
     def _token(self, address: str) -> str:

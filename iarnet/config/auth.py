@@ -6,9 +6,9 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
+from iarnet.config.quantities import Seconds
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
-from iarnet.models.quantity import Seconds
 
 MAX_SESSION_LIFETIME_S = 90 * 86400
 OIDC_CALLBACK_PATH = "/api/auth/oidc/callback"

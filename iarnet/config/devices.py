@@ -5,9 +5,9 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, StringConstraints
 
+from iarnet.config.quantities import SizeBytes
 from iarnet.models.base import Value
 from iarnet.models.devices import MAX_DEVICES, DeviceId, DeviceKind, DeviceModel
-from iarnet.models.quantity import SizeBytes
 
 # The environment variable that lists the paths separates them with commas.
 _DevicePath = Annotated[str, StringConstraints(pattern=r"^/[^\x00-\x1f,]+$", max_length=255)]

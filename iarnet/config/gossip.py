@@ -5,9 +5,9 @@ from typing import Literal
 
 from pydantic import Field
 
+from iarnet.config.quantities import Seconds
 from iarnet.models.base import Value
 from iarnet.models.gossip import PRESETS, Preset
-from iarnet.models.quantity import Seconds
 
 
 class GossipSettings(Value):

@@ -2,8 +2,8 @@
 
 from pydantic import Field
 
+from iarnet.config.quantities import Seconds
 from iarnet.models.base import Value
-from iarnet.models.quantity import Seconds
 
 
 class HostMonitorSettings(Value):

@@ -5,9 +5,9 @@ from typing import Annotated, Literal, Self
 
 from pydantic import AfterValidator, Field, model_validator
 
+from iarnet.config.quantities import Seconds
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
-from iarnet.models.quantity import Seconds
 from iarnet.models.registry import validate_registry_prefix
 
 # The syntax of names and labels: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/

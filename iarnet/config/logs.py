@@ -2,8 +2,8 @@
 
 from pydantic import Field
 
+from iarnet.config.quantities import Seconds, SizeBytes
 from iarnet.models.base import Value
-from iarnet.models.quantity import Seconds, SizeBytes
 from iarnet.models.resources import MIB
 
 

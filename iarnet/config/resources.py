@@ -6,8 +6,8 @@ from typing import Annotated, Self
 from pydantic import AfterValidator, Field, StringConstraints, model_validator
 
 from iarnet.config.host import HostMonitorSettings
+from iarnet.config.quantities import Seconds
 from iarnet.config.sections import FilePath
-from iarnet.models.quantity import Seconds
 from iarnet.models.resource_url import parse_resource_url
 
 _NAME = re.compile(r"[a-z0-9]([a-z0-9_-]{0,38}[a-z0-9])?")

@@ -2,8 +2,8 @@
 
 from pydantic import Field
 
+from iarnet.config.quantities import SizeBytes
 from iarnet.models.base import Value
-from iarnet.models.quantity import SizeBytes
 from iarnet.models.retention import RetentionPolicy
 
 _DEFAULTS = RetentionPolicy()

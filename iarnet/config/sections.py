@@ -7,9 +7,9 @@ from typing import Annotated, Literal, NamedTuple, Self
 
 from pydantic import AfterValidator, Field, model_validator
 
+from iarnet.config.quantities import Millis, SizeBytes
 from iarnet.models.base import Value
 from iarnet.models.firewall import Cidr
-from iarnet.models.quantity import Millis, SizeBytes
 from iarnet.models.registry import validate_registry_prefix
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
 

@@ -27,6 +27,7 @@ from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.locations import ADDRESS_FILE_NAME, TOKEN_FILE_NAME, find_config_file, get_default_data_dir
 from iarnet.config.logs import AppLogSettings
 from iarnet.config.network import NetworkSettings
+from iarnet.config.quantities import Millis
 from iarnet.config.rate_limits import ProxyNetwork, RateLimitSettings
 from iarnet.config.resources import ResourceSettings
 from iarnet.config.retention import RetentionSettings
@@ -71,7 +72,7 @@ from iarnet.config.volumes import VolumeSettings
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
 from iarnet.models.egress import EgressSettings
-from iarnet.models.quantity import Millis, format_milli_units, format_size
+from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
 from iarnet.models.service_registry import ExternalServiceName, ServiceDeclaration
 

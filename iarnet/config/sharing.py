@@ -4,10 +4,10 @@ from typing import Annotated
 
 from pydantic import Field, field_validator
 
+from iarnet.config.quantities import Millis, SizeBytes
 from iarnet.models.base import Value
 from iarnet.models.devices import GPU, MAX_DEVICE_KINDS, MAX_DEVICES, DeviceKind
 from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY, MAX_PRIORITY
-from iarnet.models.quantity import Millis, SizeBytes
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.workload import WorkloadType
 

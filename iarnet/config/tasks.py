@@ -4,9 +4,9 @@ from typing import Literal
 
 from pydantic import Field
 
+from iarnet.config.quantities import Seconds, SizeBytes
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
-from iarnet.models.quantity import Seconds, SizeBytes
 from iarnet.models.resources import GIB, MIB
 from iarnet.models.task import MAX_TIMEOUT_S
 from iarnet.models.task_files import FileLimits

@@ -1,9 +1,6 @@
 """Parsing and formatting of resource quantities such as "16Gi", "100MB" and "250m"."""
 
 import re
-from typing import Annotated
-
-from pydantic import BeforeValidator
 
 _SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([kmgtp]?)(i?)b?", re.IGNORECASE | re.ASCII)
 _NUMBER = re.compile(r"(\d+(?:\.\d+)?)(m?)", re.ASCII)
@@ -110,17 +107,3 @@ def _scale(amount: float, factor: int) -> int:
     if amount > _MAX_INT64 // factor:
         raise ValueError("is too large")
     return round(amount * factor)
-
-
-def _coerce_millis(value: object) -> int:
-    return value if isinstance(value, int) and not isinstance(value, bool) else parse_milli_units(value)
-
-
-SizeBytes = Annotated[int, BeforeValidator(parse_size)]
-"""A size in bytes, given as a number or as text for `parse_size`."""
-
-Millis = Annotated[int, BeforeValidator(_coerce_millis)]
-"""Thousandths of a core or device, given as an integer or as text for `parse_milli_units`."""
-
-Seconds = Annotated[float, BeforeValidator(parse_duration)]
-"""A duration in seconds, given as a number or as text for `parse_duration`."""

@@ -91,5 +91,7 @@ def _kill_node_and_supervisor(running: NodeProcess) -> float:
 
 def _import_time_s() -> float:
     started_at = time.monotonic()
-    subprocess.run([sys.executable, "-c", "import iarnet.cli.main, workers.node"], check=True)
+    subprocess.run(
+        [sys.executable, "-c", "import iarnet.cli.main, iarnet.cli.commands.node, workers.node"], check=True
+    )
     return time.monotonic() - started_at

@@ -2,7 +2,6 @@
 
 import gc
 import json
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Annotated
@@ -11,6 +10,7 @@ import typer
 
 from iarnet.cli.arguments import is_app_name, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
+from iarnet.cli.optional_imports import hide_module
 from iarnet.cli.respawn import fork_with_respawn
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.working_directory import load_node_settings
@@ -123,22 +123,13 @@ def replay_run(
 
 def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, object]) -> None:
     loaded = load_node_settings(session, flags, is_starting=True)
-    with _pause_gc(), _hide_modules("grpc"):
+    # The Temporal SDK imports gRPC for optional features that a node does not use.
+    with _pause_gc(), hide_module("grpc"):
         from workers.node import main as run_node
 
     if loaded.settings.respawn:
         fork_with_respawn()
     run_node(loaded, session.environ, role)
-
-
-@contextmanager
-def _hide_modules(*modules: str) -> Iterator[None]:
-    """Hide modules from imports. The Temporal SDK imports them for optional features that we don't use."""
-    hidden = [name for name in modules if name not in sys.modules]
-    sys.modules.update(dict.fromkeys(hidden))  # type: ignore[arg-type]
-    yield
-    for name in hidden:
-        del sys.modules[name]
 
 
 @contextmanager

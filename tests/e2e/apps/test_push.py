@@ -1,8 +1,6 @@
 """Deploy on push and the visible import, on a real node."""
 
 import socket
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -127,16 +125,6 @@ def test_polling_deploys_a_commit_and_reports_a_broken_one(node: NodeProcess, re
     assert node.containers("polled") == running
     assert node.api("GET", "/api/v1/apps/polled").json()["commit"] == good
     assert "is not deployed on push" in node.ok("deployments", "on-push", "rm", "polled").out
-
-
-def test_status_does_not_import_pydantic(node: NodeProcess, repositories: Path) -> None:
-    node.ok("apps", "import", application(repositories / "quick", worker("one")).url)
-    argv = [sys.executable, "-X", "importtime", "-m", "iarnet", "status", "quick"]
-    environment = {"IARNET_DATA_DIR": str(node.data)}
-    done = subprocess.run(argv, env=environment, cwd=repositories, capture_output=True, text=True, check=True)
-    assert done.stdout == node.ok("status", "quick").out
-    assert "quick  idle" in done.stdout
-    assert ("httpx" in done.stderr, "pydantic" in done.stderr) == (True, False)
 
 
 def test_a_hanging_import_is_visible_and_can_be_cancelled(node: NodeProcess) -> None:

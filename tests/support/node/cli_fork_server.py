@@ -12,10 +12,12 @@ import httpx
 
 import iarnet.cli.client
 import iarnet.config.settings  # noqa: F401 - both are preloaded for commands that call a node
-from iarnet.cli.main import main
+from iarnet.cli.main import _program, main
 
 # Creating a client triggers httpx's remaining imports.
 httpx.Client(verify=False).close()
+# Load every command once, instead of one in each child.
+dict(_program.commands)
 
 
 def serve() -> None:

@@ -8,6 +8,7 @@ import git  # noqa: F401
 import api.app  # noqa: F401
 import iarnet.analysis.ecosystems.detector_registry
 import iarnet.analysis.engine
+import iarnet.cli.commands.node
 import iarnet.cli.main
 import iarnet.store.alembic_runner  # noqa: F401
 import tests.support.node.node_fork  # noqa: F401

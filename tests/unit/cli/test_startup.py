@@ -1,0 +1,36 @@
+"""The modules that a command imports, which account for most of its CPU time (decision 0206)."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.unit.cli.conftest import RunningNode
+
+PROGRAM = """
+import atexit, sys
+atexit.register(lambda: print(*sys.modules, file=sys.stderr))
+from iarnet.__main__ import main
+main()
+"""
+SLOW_MODULES = {"asyncio", "click", "pygments", "yaml", "temporalio", "iarnet.config.settings", "iarnet.models.base"}
+
+
+@pytest.mark.parametrize(
+    ("command", "limit", "uses_parser"),
+    [("status", 420, False), ("status shop", 420, False), ("status shop --json", 500, True)],
+)
+def test_status_imports_few_modules(node: RunningNode, command: str, limit: int, uses_parser: bool) -> None:
+    argv = [sys.executable, "-c", PROGRAM, *command.split()]
+    environ = {"HOME": str(node.home), "IARNET_DATA_DIR": str(node.data_dir)}
+    done = subprocess.run(argv, env=environ, cwd=node.home, capture_output=True, text=True, check=True)
+    assert "shop" in done.stdout
+    assert uses_parser or done.stdout == node.call(*command.split()).stdout
+    modules = set(done.stderr.split())
+    assert {name.rpartition(".")[2] for name in modules if name.startswith("iarnet.cli.commands.")} == {
+        "apps",
+        "usage",
+    }
+    assert modules & SLOW_MODULES == set()
+    assert uses_parser or "pydantic" not in modules
+    assert len(modules) <= limit
