@@ -115,7 +115,7 @@ def _patch_variables(
     update = session.client.patch("apps", validate_app_name(app), "env", body=body | scope)
     if update["run"]:
         return report_outcome(session, app, "env", update["run"], detach=detach)
-    command = "start" if session.client.get("apps", app)["revision"] else "deploy"
+    command = "apps start" if session.client.get("apps", app)["revision"] else "deploy"
     return session.output.print_result(
         update, f"{app} is not running. The change is stored, and `iarnet {command} {app}` applies it."
     )
