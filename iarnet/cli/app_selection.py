@@ -49,7 +49,12 @@ def add_app_selection(command: Callable[..., None]) -> Callable[..., None]:
             given = (values.get(each) or () for each in arguments)
             words = [word for each in given for word in ([each] if isinstance(each, str) else each)]
             app = _infer_app(ctx, words, is_required=is_required)
-        command(ctx, **values | {name: app or default})
+        try:
+            command(ctx, **values | {name: app or default})
+        except NotFound as error:
+            if error.where == values.get(name):  # as in `logs web` and `rollback r3`
+                error.hint += _describe_options(values)
+            raise
 
     context = parameters.pop("ctx")
     del parameters[name]

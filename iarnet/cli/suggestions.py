@@ -27,7 +27,7 @@ _PHRASES = {
     f"({_INSTANCES} |rollout )?restart|delete {_INSTANCES}": ("iarnet apps restart",),
     f"({_INSTANCES} |apps )?(stop|kill|pause|suspend)|maintenance( on)?$": ("iarnet apps stop",),
     f"({_INSTANCES} |apps )?(start|resume)|maintenance off": ("iarnet apps start",),
-    f"{_INSTANCES} (scale|clone)": ("iarnet scale COMPONENT=N",),
+    f"{_INSTANCES} (scale|clone|destroy)": ("iarnet scale COMPONENT=N",),
     f"{_INSTANCES} (resize|type|update)|set resources|resize": ("iarnet deploy --set COMPONENT.memory=1Gi",),
     f"{_INSTANCES} exec|ssh|shell|sh|bash|attach|debug": ("iarnet exec COMPONENT sh",),
     f"{_INSTANCES} run|run detached": ("iarnet tasks jobs run COMPONENT COMMAND", "iarnet run IMAGE"),
@@ -51,6 +51,10 @@ _PHRASES = {
     f"{_DATABASES} backups": ("iarnet backups ls", "iarnet backups create NAME"),
     f"{_DATABASES} credentials": ("iarnet resources show NAME", "iarnet resources rotate NAME"),
     f"{_DATABASES}$": ("iarnet resources ls", "iarnet resources create TYPE NAME"),
+    "volumes (extend|resize)": ("iarnet deploy --set COMPONENT.storage=10Gi",),
+    "label nodes?": ("iarnet providers set ID --label KEY=VALUE",),
+    "docs|explain|api-resources": ("iarnet help",),
+    "drains": ("iarnet logs --follow --json",),
     "volumes snapshots": ("iarnet backups ls",),
     "expose": ("iarnet domains create DOMAIN COMPONENT", "iarnet deploy --set COMPONENT.publish=true"),
     "(get |describe )nodes?|nodes|cluster-info|cluster|(platform )?regions": (
@@ -100,6 +104,7 @@ _SYNONYMS = {
     "projects": "namespace ns org organization space",
     "registries": "registry",
     "renew": "extend",
+    "network": "wireguard",
     "resources": "db database addon pg mpg postgres postgresql redis mysql mongo mongodb storage bucket",
     "roles": "access rolebinding permission",
     "services": "svc",
@@ -149,6 +154,7 @@ _OPTION_ADVICE = (
     (".* (-A|--all-namespaces)", "", "Lists cover all of your projects, unless --project selects one."),
     ("env secrets .* (-a|--app)", "", "For an application's secret variable, use `iarnet env set --sensitive NAME`."),
     ("resources create (-a|--app)", "", "Create it first, then run `iarnet resources bind -a APP NAME`."),
+    (".* (-a|--app)", "", "This command is not limited to an application. Omit the option."),
     (" (-v|-V)", "", "Use `iarnet --version`."),
 )
 
@@ -188,8 +194,14 @@ def suggest_commands(group: Sequence[str], args: Sequence[str], paths: Sequence[
         for path in paths
         if path[-1] in known and unknown.intersection(path)
     }
-    best = sorted((path for path in scores if scores[path] == max(scores.values())), key=len)
-    if group and len(best) > _MAX_SUGGESTIONS and scores[best[0]] <= len(group):
+    best = sorted(
+        (path for path in scores if scores[path] == max(scores.values())),
+        key=lambda path: (len(path), path[0] != "apps"),
+    )
+    is_common = len(best) > _MAX_SUGGESTIONS
+    if not group and any(meanings[1:2]) and (not best or (is_common and scores[best[0]] == 1)):
+        return suggest_commands((), typed[1:], paths)  # the noun says more, as in `get events`
+    if group and is_common and scores[best[0]] <= len(group):
         return []  # a common verb that this group lacks
     complete = [path for path in best if len(path) == scores[path]]
     if not complete and (typed[0],) in paths:

@@ -315,7 +315,7 @@ def test_each_command_requests_its_change(call, args, cause):
     assert request.get("keep_data", True) is (cause != "delete")
 
 
-def test_discard_keeps_volumes(call):
+def test_removal_keeps_volumes(call):
     result = call("apps", "rm", "idle", "--yes", "--json")
     request = json.loads(document(result)["result"]["notes"][0])
     assert (request["cause"], request.get("keep_data", True)) == ("delete", True)

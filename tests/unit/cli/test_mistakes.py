@@ -87,6 +87,10 @@ REFUSED = {
     "rollback v3 -a shop": "--revision",
     # kubectl
     "get pods": "iarnet status",
+    "get events": "iarnet apps events",
+    "create cronjob report": "iarnet tasks jobs",
+    "logs web": "--component",
+    "rollback v3": "--revision",
     "get svc": "iarnet services ls",
     "describe pod/web": "iarnet status",
     "delete secret key": "iarnet env secrets rm",
