@@ -136,6 +136,7 @@ nav:
           - adding-a-provider.md
           - adding-a-detector.md
   - Reference:
+      - glossary.md
       - cli.md
       - configuration.md
       - compose.md

@@ -185,8 +185,8 @@ async def _save_binding(
 ) -> RoleBinding:
     permissions = tuple(sorted(set(body.permissions)))
     if project and (unscoped := [each for each in permissions if each not in PROJECT_ACTIONS]):
-        message = f"{unscoped[0]} applies to the whole node, so a binding in one project cannot grant it."
-        raise InvalidInput(message, where="permissions", hint="Add it to a binding in all projects.")
+        message = f"{unscoped[0]} applies to the whole node, so a grant in one project cannot grant it."
+        raise InvalidInput(message, where="permissions", hint="Add it to a grant in all projects.")
     binding = RoleBinding(
         subject_kind=subject_kind, subject=subject, role=body.role, project=project, permissions=permissions
     )

@@ -51,9 +51,10 @@ class OidcSettings(Value):
     name: str = Field(default="", description="name on the sign-in button; defaults to the issuer's host")
     scopes: tuple[str, ...] = Field(default=("profile", "email"), description="scopes to request besides `openid`")
     username_claim: str = Field(
-        default="preferred_username", description="claim that names a new user; without it, `email` or `sub` does"
+        default="preferred_username",
+        description="ID token field that names a new user; without it, `email` or `sub` does",
     )
-    groups_claim: str = Field(default="groups", description="claim that lists a user's groups")
+    groups_claim: str = Field(default="groups", description="ID token field that lists a user's teams")
     redirect_url: Annotated[str, AfterValidator(_validate_redirect_url)] = Field(
         default="", description="redirect URI at the provider; empty derives it from the address that the client uses"
     )
@@ -63,7 +64,7 @@ class OidcSettings(Value):
         ge=60,
         le=MAX_SESSION_LIFETIME_S,
         alias="session_lifetime",
-        description="time until a user must sign in at the provider again, which also updates the user's groups",
+        description="time until a user must sign in at the provider again, which also updates the user's teams",
     )
 
     @model_validator(mode="after")

@@ -24,13 +24,13 @@ class TelemetrySettings(Value):
     """The collector of traces, and which requests the gateways trace."""
 
     endpoint: Annotated[str, AfterValidator(_validate_collector_url)] = Field(
-        default="", description="OTLP/HTTP endpoint for traces, such as `http://localhost:4318`"
+        default="", description="OTLP/HTTP URL for traces, such as `http://localhost:4318`"
     )
     headers: SecretStr | None = Field(
-        default=None, description="headers for the endpoint, as `name=value` pairs that commas separate"
+        default=None, description="headers for the collector, as `name=value` pairs that commas separate"
     )
     ca_file: FilePath | None = Field(
-        default=None, description="CA certificates to trust for the endpoint (PEM); defaults to the system's"
+        default=None, description="CA certificates to trust for the collector (PEM); defaults to the system's"
     )
     request_sample_rate: float = Field(
         default=0,

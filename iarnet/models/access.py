@@ -384,7 +384,7 @@ class RoleBinding(Value):
     @model_validator(mode="after")
     def _check_scopes(self) -> Self:
         if self.project and (unscoped := [each for each in self.permissions if each not in PROJECT_ACTIONS]):
-            raise ValueError(f"{unscoped[0]} applies to the whole node, so it needs a binding in all projects")
+            raise ValueError(f"{unscoped[0]} applies to the whole node, so it needs a grant in all projects")
         return self
 
     @property

@@ -317,7 +317,7 @@ def _require_capacity(
                 f"{provider_id} has insufficient {key.partition('_')[0]}: {size}.",
                 where=provider_id,
                 component=next(lease.component for lease in new if getattr(lease.resources, key)),
-                hint="Request fewer resources, stop another app, or add a provider. A replaced instance "
+                hint="Request less capacity, stop another app, or add a provider. A replaced instance "
                 "keeps its reservation until its replacement is healthy; run `iarnet apps stop` before "
                 "deploying to free it.",
             )

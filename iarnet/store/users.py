@@ -74,7 +74,7 @@ class SqlUserRepository:
             row = require_user_row(connection, name)
             if groups is not None and row.issuer:
                 hint = "Change them at the provider. They apply at the user's next sign-in."
-                raise Conflict(f"The groups of {name} come from the identity provider.", where="groups", hint=hint)
+                raise Conflict(f"The teams of {name} come from the identity provider.", where="groups", hint=hint)
             if disabled:
                 _delete_sessions(connection, name)
             with keep_last_administrator(connection):

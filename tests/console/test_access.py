@@ -312,7 +312,7 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     dialog.get_by_label("app.exec").check()
     assert_accessible(page)
     confirm(page, "Grant a role", "Grant")
-    follow(page, "Role bindings")
+    follow(page, "Grants")
     expect(find_row(page, "robot")).to_contain_text("speechDeployerapp.exec")
     inspect(page, "bindings", "tbody tr")
     follow(page, "Roles")

@@ -262,7 +262,9 @@ class NetworkService:
     def _note_binding(self, wanted: SocketAddress, bound: SocketAddress | None, *, is_member: bool) -> None:
         self._needs_refresh.set()
         if bound is None:
-            hint = "Free the port, or set peer_listen_addr to another address. Binding is retried until it succeeds."
+            hint = (
+                "Free the port, or set peer_listen_addr to another address. Listening is retried until it succeeds."
+            )
             message = f"Cannot listen on {wanted}, so this node only dials out."
             self._problems["port"] = PortTaken(message, where="peer_listen_addr", hint=hint)
             log.warning("the peer port is unavailable; this node only dials out", address=str(wanted))

@@ -187,7 +187,7 @@ async def _retry_bind(bind: Callable[[], Awaitable[_T]], address: SocketAddress,
             return await bind()
         except (OSError, RuntimeError) as error:
             if not warned:
-                hint = f"Set {key} to another address. Binding is retried until it succeeds."
+                hint = f"Set {key} to another address. Listening is retried until it succeeds."
                 log.warning("gRPC server cannot bind", address=str(address), reason=str(error), hint=hint)
                 on_bind(None)
             warned = True

@@ -80,7 +80,7 @@ class OidcClient:
             raise _provider_error(f"its issuer is {metadata.issuer[:200]!r}, not {self._settings.issuer!r}")
         urls = (metadata.authorization_endpoint, metadata.token_endpoint, metadata.jwks_uri)
         if not all(map(is_secure_url, (*urls, metadata.userinfo_endpoint or url))):
-            raise _provider_error("one of its endpoints does not use HTTPS")
+            raise _provider_error("one of its URLs does not use HTTPS")
         self._metadata = metadata, time.monotonic() + _METADATA_LIFETIME_S
         return metadata
 
@@ -108,7 +108,7 @@ class OidcClient:
         # Plain HTTP is allowed only on loopback, so it must not go through a proxy.
         trust_env = url.startswith("https:")
         if not trust_env and self._settings.issuer.startswith("https:"):
-            raise _provider_error("one of its endpoints does not use HTTPS")
+            raise _provider_error("one of its URLs does not use HTTPS")
         try:
             await asyncio.to_thread(require_allowed_tls_host, httpx.URL(url).host)
             async with httpx.AsyncClient(timeout=_TIMEOUT_S, verify=self._tls, trust_env=trust_env) as client:

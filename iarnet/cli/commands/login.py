@@ -1,4 +1,4 @@
-"""The `login`, `logout` and `whoami` commands."""
+"""The `login`, `logout` and `context show` commands."""
 
 import sys
 from dataclasses import replace
@@ -96,7 +96,7 @@ def show_caller(ctx: typer.Context) -> None:
         "Context": name,
         "Credential": caller["credential"],
         "Expires": caller["expires_at"],
-        "Groups": ", ".join(caller["groups"]),
+        "Teams": ", ".join(caller["groups"]),
         "Projects": ", ".join(projects) or "none",
         "Selected project": client.project,
     }

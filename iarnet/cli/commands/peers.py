@@ -23,7 +23,7 @@ def list_peers(
 ) -> None:
     """List the other nodes that this node knows.
 
-    --json adds their IDs, resources and time of last contact; with --follow, it prints one line per change.
+    --json adds their IDs, capacity and time of last contact; with --follow, it prints one line per change.
     """
     session = get_session(ctx)
     if watch:

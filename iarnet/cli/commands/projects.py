@@ -41,7 +41,7 @@ def edit_project(ctx: typer.Context, name: _ProjectArgument, description: _Descr
 def delete_project(ctx: typer.Context, name: _ProjectArgument, yes: YesOption = False) -> None:
     """Delete an empty project.
 
-    Its role bindings and the history of its deleted applications are deleted too.
+    Its grants and the history of its deleted applications are deleted too.
     """
     session = get_session(ctx)
     confirm_action(session, f"Delete project {validate_project_name(name)}?", yes=yes)

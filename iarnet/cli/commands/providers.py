@@ -365,7 +365,7 @@ def _parse_limits(texts: list[str]) -> dict[str, int]:
     for resource, amount in parse_key_values(texts, "--limit", example="memory=8Gi").items():
         if resource not in _LIMIT_FIELDS:
             hint = f"Use one of: {', '.join(_LIMIT_FIELDS)}."
-            raise InvalidInput(f"Unknown resource `{resource}`.", where="--limit", hint=hint)
+            raise InvalidInput(f"Unknown limit `{resource}`.", where="--limit", hint=hint)
         field, parse = _LIMIT_FIELDS[resource]
         try:
             limits[field] = parse(amount)

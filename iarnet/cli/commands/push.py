@@ -1,4 +1,4 @@
-"""The `push` commands, which configure deploy on push and list its deliveries."""
+"""The `deployments on-push` commands, which configure deploy on push and list its deliveries."""
 
 from typing import Annotated
 

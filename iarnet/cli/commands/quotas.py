@@ -137,7 +137,7 @@ def _print_status(session: CliSession, status: schemas.QuotaStatus) -> None:
         names, grace = ", ".join(KIND_NAMES[k] for k in status["exceeded"]), format_uptime(quota["grace_period_s"])
         output.print_note(f"Over its quota on {names}. Work is stopped after a grace period of {grace}.")
     if status["undeclared"]:
-        output.print_note(f"Not limited in every resource of the quota: {', '.join(status['undeclared'])}.")
+        output.print_note(f"Not limited in every part of the quota: {', '.join(status['undeclared'])}.")
 
 
 def _format_cell(status: schemas.QuotaStatus, kind: QuotaKind) -> str:

@@ -1,4 +1,4 @@
-"""The `rollout` commands."""
+"""The `deployments rollouts` commands."""
 
 import time
 from typing import Annotated

@@ -21,7 +21,7 @@ def set_secret(
     urls: Annotated[
         list[str] | None,
         typer.Option(
-            "--url", metavar="URL", help="A repository, group or host that a Git credential is for. Repeatable."
+            "--url", metavar="URL", help="A repository, owner or host that a Git credential is for. Repeatable."
         ),
     ] = None,
 ) -> None:

@@ -255,7 +255,7 @@ def _print_service(session: CliSession, service: schemas.ServiceEntry) -> None:
         "Depends on": ", ".join(
             f"{each} (unavailable)" if each in unmet else each for each in service["dependencies"]
         ),
-        "Declared resources": ", ".join(f"{name} {value}" for name, value in declared.items() if value),
+        "Declared capacity": ", ".join(f"{name} {value}" for name, value in declared.items() if value),
         "Cannot be called": service["call_problem"],
         "Direct URL": service["direct_url"] or ("none; see the node's log" if service["is_exposed"] else ""),
         "Configuration version": service["config_version"],

@@ -1,4 +1,4 @@
-"""The `usage` command."""
+"""The `apps metrics` command."""
 
 from collections.abc import Callable, Sequence
 from typing import Annotated, Literal

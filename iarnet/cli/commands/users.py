@@ -111,7 +111,7 @@ def remove_user(ctx: typer.Context, name: _UserArgument, yes: YesOption = False)
     session = get_session(ctx)
     confirm_action(session, f"Remove {name} with its roles and API tokens?", yes=yes)
     session.client.delete("users", name)
-    note = " It can sign in again as a new user, with the roles of its groups." if name.startswith("oidc:") else ""
+    note = " It can sign in again as a new user, with the roles of its teams." if name.startswith("oidc:") else ""
     session.output.print_result({"name": name, "removed": True}, f"Removed {name}.{note}")
 
 

@@ -83,7 +83,9 @@ def _report_bind_error(port: _Port, error: OSError) -> DoctorCheckResult:
         message = f"{port.host}:{port.number} is in use by {_describe_process(holder)}"
         action = "Stop that process"
     elif error.errno == errno.EACCES:
-        action = f"Allow unprivileged binding (`sudo sysctl net.ipv4.ip_unprivileged_port_start={port.number}`)"
+        action = (
+            f"Allow unprivileged use of the port (`sudo sysctl net.ipv4.ip_unprivileged_port_start={port.number}`)"
+        )
     fix = f"{port.consequence}{action}, or set `{port.key}` to another port."
     return DoctorCheckResult(name=port.name, state=port.state, message=message, fix=fix)
 

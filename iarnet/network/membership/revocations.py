@@ -53,7 +53,7 @@ class RevocationList:
             raise Conflict(
                 f"The revocation list is full ({MAX_REVOCATIONS} nodes).",
                 where="revocation list",
-                hint="Exclude the node with `iarnet network deny`, or create a new network.",
+                hint="Exclude the node with `iarnet network deny add`, or create a new network.",
             )
         r, s = decode_dss_signature(sign_data(authority_key, _PURPOSE + uuid.UUID(node_id).bytes))
         return RevocationList({**self.signatures, node_id: r.to_bytes(_SCALAR_BYTES) + s.to_bytes(_SCALAR_BYTES)})

@@ -49,7 +49,7 @@ async def serve_build_secrets(engine: DockerEngineClient, values: Mapping[str, s
             *(f"X-Docker-Expose-Session-Grpc-Method: {method}" for method in (_GET_SECRET, _CHECK_HEALTH)),
         ),
         name="build session",
-        hint="Build secrets need the engine's /session endpoint. Allow it in any proxy in front of the engine.",
+        hint="Build secrets need the engine's /session route. Allow it in any proxy in front of the engine.",
     )
     task = asyncio.create_task(_SecretServer(values).serve(reader, writer))
     try:

@@ -83,7 +83,7 @@ def _classify_forbidden(message: str, causes: set[str]) -> tuple[type[IarnetErro
             "Wait until the namespace is gone, then try again. `kubectl describe namespace` shows why not.",
         )
     if "exceeded quota" in message:
-        return InsufficientCapacity, "Request fewer resources, or raise the quota (`kubectl describe resourcequota`)."
+        return InsufficientCapacity, "Request less capacity, or raise the quota (`kubectl describe resourcequota`)."
     if " cannot " in message and "User " in message:
         return PermissionMissing, "Grant the permission to IARNet's account. {test} lists all that are missing."
     return ProviderRefused, "Change the component to comply with the cluster's policy, or ask its administrator."

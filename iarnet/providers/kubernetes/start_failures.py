@@ -148,7 +148,7 @@ class _Diagnosis:
             workload.controller["metadata"]["namespace"],
         )
         if "exceeded quota" in message:
-            hint = f"Request fewer resources, or raise the quota: `kubectl describe resourcequota -n {namespace}`."
+            hint = f"Request less capacity, or raise the quota: `kubectl describe resourcequota -n {namespace}`."
             return _Problem(_build_error(InsufficientCapacity, workload, problem, hint), _SETTLE_S)
         hint = f"Change the component to comply with the policy of namespace {namespace}, or ask its administrator."
         return _Problem(_build_error(ProviderRefused, workload, problem, hint), _SETTLE_S)
@@ -168,7 +168,7 @@ class _Diagnosis:
         if scheduled.get("reason") != "Unschedulable" or is_waiting or self._has_terminating_pods(workload):
             return None
         problem = f"cannot be scheduled: {_format_scheduling_reason(scheduled)}"
-        hint = "Request fewer resources, add a node, or correct the provider's `node_selector` and `tolerations`."
+        hint = "Request less capacity, add a node, or correct the provider's `node_selector` and `tolerations`."
         return _Problem(_build_error(InsufficientCapacity, workload, problem, hint), _SETTLE_S)
 
     def _list_unbound_claims(self, workload: Workload, pod: Object) -> dict[str, Object]:
@@ -253,7 +253,7 @@ def _build_claim_error(workload: Workload, key: str, claim: Object, cause: Objec
     metadata = claim["metadata"]
     hint = (
         "Create a matching PersistentVolume. Or correct the option `storage_class` or the component's `storage`, "
-        f"and delete the unbound claim with `kubectl delete pvc {metadata['name']} -n {metadata['namespace']}`."
+        f"and delete the unbound PVC with `kubectl delete pvc {metadata['name']} -n {metadata['namespace']}`."
     )
     problem = f"has no storage for its volume {key}: {_format_scheduling_reason(cause)}"
     return _build_error(VolumeUnavailable, workload, problem, hint)

@@ -66,7 +66,7 @@ def _choose_hint(
     if "cordon" in filters:
         return "Run `iarnet providers uncordon ID` on the node that has cordoned it, or add a provider."
     if "secrets" in filters:
-        return "Trust the member with `iarnet network trust`, or use a provider of this node."
+        return "Trust the member with `iarnet network trust add`, or use a provider of this node."
     if "owner" in filters:
         return "Remove what peers do not allow, or use a provider of this node."
     if "architecture" in filters:

@@ -67,7 +67,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
         entrypoint="overrides the image's entrypoint",
         working_dir="the working directory",
         user="the user that the container runs as",
-        group_add="additional groups of that user",
+        group_add="additional Unix groups of that user",
         environment="environment variables; a name without a value takes it from `.env` or `iarnet env`",
         env_file="environment variables from a file in the repository",
         profiles="the service is skipped unless `COMPOSE_PROFILES` activates a profile; `default` is "
@@ -76,7 +76,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
         depends_on="startup order and the conditions to wait for",
         links="startup order and hostname aliases",
         scale="the number of replicas",
-        deploy="replicas and resources",
+        deploy="replicas and limits",
         healthcheck="used as the readiness and liveness check",
         stop_signal="the signal that stops the container",
         stop_grace_period="the time between the stop signal and SIGKILL, at most 10 min",
@@ -97,7 +97,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
         mem_reservation="used as the memory limit if none is set",
         shm_size="the size of `/dev/shm`",
         pids_limit="the process limit, at most 4,096",
-        ulimits="per-process resource limits",
+        ulimits="per-process limits",
         oom_score_adj="the OOM killer score; negative values count as 0",
         gpus="GPUs; `all` counts as one",
     ),
@@ -228,12 +228,12 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     "deploy.restart_policy": ComposeFieldSupport(
         "built-in", "exited containers are restarted with backoff, except a one-off service that exits with code 0"
     ),
-    "deploy.resources": ComposeFieldSupport("supported", "resource limits and reservations"),
-    "deploy.resources.limits": ComposeFieldSupport("supported", "resource limits"),
+    "deploy.resources": ComposeFieldSupport("supported", "limits and reservations"),
+    "deploy.resources.limits": ComposeFieldSupport("supported", "upper limits"),
     "deploy.resources.reservations": ComposeFieldSupport("supported", "used as the limits if none are set"),
     **_with_same_note(
         "supported",
-        "the amount of this resource",
+        "the amount",
         "deploy.resources.limits.cpus deploy.resources.limits.memory deploy.resources.limits.pids"
         " deploy.resources.reservations.cpus deploy.resources.reservations.memory",
     ),

@@ -64,7 +64,7 @@ export const en = {
   },
   account: {
     menu: "Account: {{name}}",
-    groups: "Groups: {{groups}}",
+    groups: "Teams: {{groups}}",
     changePassword: "Change password",
     passwordDescription: "Your other sessions end. Your API tokens stay valid.",
     currentPassword: "Current password",
@@ -129,7 +129,7 @@ export const en = {
     groups: "Groups",
     quotas: "Quotas",
     users: "Users",
-    bindings: "Role bindings",
+    bindings: "Grants",
     tokens: "API tokens",
     newProject: "Create a project",
     newUser: "Add a user",

@@ -67,7 +67,7 @@ export const zh: Translation<typeof en> = {
   },
   account: {
     menu: "账户：{{name}}",
-    groups: "用户组：{{groups}}",
+    groups: "团队：{{groups}}",
     changePassword: "修改密码",
     passwordDescription: "你的其他会话将结束，API 令牌仍然有效。",
     currentPassword: "当前密码",
@@ -122,7 +122,7 @@ export const zh: Translation<typeof en> = {
     groups: "群组",
     quotas: "配额",
     users: "用户",
-    bindings: "角色绑定",
+    bindings: "授权",
     tokens: "API 令牌",
     newProject: "创建项目",
     newUser: "添加用户",

@@ -34,7 +34,7 @@ export const en = {
     branch: "Listed once the URL is entered.",
     subdir: "Optional. Limits the application to one directory of the repository.",
     credential: "Needed for a private repository.",
-    credentialUrls: "URLs of repositories, groups or hosts, separated by commas. Include private submodules.",
+    credentialUrls: "URLs of repositories, organizations or hosts, separated by commas. Include private submodules.",
     credentialName: "Letters, digits, dots and dashes, such as github.",
     token: "A token with read access, or USER:PASSWORD.",
     key: "A deploy key without a passphrase.",

@@ -17,7 +17,7 @@ export const en = {
   delete: {
     title: "Delete {{name}}",
     label: "Delete",
-    effect: "The project must be empty. Its role bindings and the history of its deleted applications are deleted too.",
+    effect: "The project must be empty. Its grants and the history of its deleted applications are deleted too.",
   },
   quotas: {
     title: "Quotas",

@@ -20,7 +20,7 @@ export const zh: Translation<typeof en> = {
   delete: {
     title: "删除 {{name}}",
     label: "删除",
-    effect: "项目必须为空。其角色绑定以及已删除应用的历史记录将一并删除。",
+    effect: "项目必须为空。其授权以及已删除应用的历史记录将一并删除。",
   },
   quotas: {
     title: "配额",

@@ -59,7 +59,7 @@ export const zh: Translation<typeof en> = {
     select: "选择 {{name}}",
     selectAll: "全选",
     selected_other: "已选择 {{count}} 项",
-    noMatch: "没有匹配的资源",
+    noMatch: "没有匹配的算力资源",
     clear: "清除筛选",
   },
   empty: {
@@ -139,7 +139,7 @@ export const zh: Translation<typeof en> = {
     title_other: "删除 {{count}} 个资源？",
     description:
       "IARNet 将断开连接并删除保存的凭据。在线资源上不能有应用；离线资源上的实例记录会被删除，但实例不会被停止。",
-    kept: "以下资源来自节点配置或对等节点，不会被删除：{{names}}",
+    kept: "以下算力资源来自节点配置或对等节点，不会被删除：{{names}}",
     done_other: "已删除 {{count}} 个资源",
   },
   panel: {
@@ -155,8 +155,8 @@ export const zh: Translation<typeof en> = {
     created: "创建时间",
     updated: "最后更新",
     configured:
-      "此资源由节点配置定义。如需修改，请编辑 config.yaml 中的“{{section}}”和“resource_limits”部分，然后重启节点。命令“iarnet node config”可显示每项设置及其来源。",
-    shared: "此资源由对等节点共享，只能在该节点上编辑。",
+      "此算力资源由节点配置定义。如需修改，请编辑 config.yaml 中的“{{section}}”和“resource_limits”部分，然后重启节点。命令“iarnet node config”可显示每项设置及其来源。",
+    shared: "此算力资源由对等节点共享，只能在该节点上编辑。",
     showPeer: "查看节点",
   },
 };
