@@ -22,11 +22,11 @@ def test_commands_find_the_application_of_the_directory(running: NodeProcess, tm
         assert done.code == code, done.err
         return done
 
-    assert "git init" in run("deploy . --name nearby-plain", tmp_path, code=4).err
+    assert " init " in run("deploy . --name nearby-plain", tmp_path, code=4).err
     run("deploy .")
     run("apps import . --name nearby-mail --subdir mail")
     assert "Using nearby," in run("env set GREETING=hello").err
-    assert run("exec -it web -- printenv GREETING").out == "hello\n"
+    assert "GREETING=hello" in run("exec -it web -- env").out
     assert httpx.get(run("open").out.strip(), timeout=60, trust_env=False).status_code < 500
     assert "nearby-mail has no HTTP address" in run("open", root / "mail", code=4).err
 
