@@ -88,12 +88,12 @@ class WorkflowRunMonitor:
         return await self._query(handle, app, run_id)
 
     async def with_live_progress(self, deployment: Deployment) -> Deployment:
-        """Add live progress to a running deployment; the store records progress only at the end."""
+        """Add the progress and failure of a running deployment, which the store records only at the end."""
         if deployment.status != "running":
             return deployment
         handle = self.client.get_workflow_handle(deployment.workflow_id, run_id=deployment.run_id)
         progress = await self._query(handle, deployment.app, deployment.run_id, _QUICK_QUERY_TIMEOUT)
-        return deployment.model_copy(update={"progress": progress})
+        return deployment.model_copy(update={"progress": progress, "failure": progress.failure})
 
     async def check_exists(self, workflow_id: str, run_id: str) -> None:
         """Raise `NotFound` if neither Temporal nor the store has the run."""

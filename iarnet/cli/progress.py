@@ -235,7 +235,9 @@ def _describe_state(progress: schemas.DeploymentProgress) -> str:
 
 
 def _format_detail(row: schemas.ComponentProgress) -> Text:
-    """Return a component's detail or last build line, truncated to the available width."""
+    """Return a component's detail or last build line, truncated to the available width unless it has failed."""
+    if row["phase"] == "failed":
+        return Text(replace_control_characters(row["detail"]), style="red")
     return Text(replace_control_characters(row["output"] or row["detail"]), no_wrap=True, overflow="ellipsis")
 
 

@@ -15,6 +15,7 @@ ComponentPhase = Literal[
     "completed",
     "kept",
     "failed",
+    "cancelled",
     "removing",
     "removed",
     "rolled-back",

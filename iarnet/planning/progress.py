@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
+from textwrap import shorten
 
 from iarnet.models.deployment import ComponentPhase, ComponentProgress
 from iarnet.models.plan import KeptInstance, Operation
@@ -9,6 +10,7 @@ from iarnet.models.plan import KeptInstance, Operation
 _DIRECTIONS: dict[str, ComponentPhase] = {"deploy": "starting", "ready": "starting", "remove": "removing"}
 _SUCCESS_PHASES = ("healthy", "completed", "kept")
 _FINAL_PHASES = ("healthy", "completed", "removed")
+_MAX_REASON_LENGTH = 300
 
 
 class ComponentProgressTable:
@@ -45,6 +47,14 @@ class ComponentProgressTable:
         if not (phase in ("removing", "removed") and row.phase in _SUCCESS_PHASES):
             self._rows[row.component] = updated
 
+    def record_failure(self, operation: Operation, reason: str) -> None:
+        """Mark an operation's component as failed. The row keeps the first reason, shortened to one line."""
+        row = self._rows.get(operation.component)
+        if row and row.phase != "failed":
+            self._rows[row.component] = _row(
+                operation, "failed", shorten(reason, _MAX_REASON_LENGTH, placeholder=" ...")
+            )
+
     def record_rollback(self, operation: Operation, phase: ComponentPhase) -> None:
         """Record a rollback operation's phase. A failed component stays marked as failed."""
         row = self._rows.get(operation.component)
@@ -53,8 +63,8 @@ class ComponentProgressTable:
 
     def _aggregate(self, operation: Operation, phase: ComponentPhase) -> tuple[ComponentPhase, str]:
         """Return the component's phase and detail text, given the phase of one of its operations."""
-        if phase == "failed":
-            return phase, f"{operation.kind} failed"
+        if phase == "cancelled":
+            return phase, "the build is no longer needed"
         if operation.kind not in _DIRECTIONS:
             return phase, operation.reason
         component, direction = key = operation.component, _DIRECTIONS[operation.kind]

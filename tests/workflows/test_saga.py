@@ -8,10 +8,12 @@ from typing import Any
 
 import pytest
 from temporalio import activity
+from temporalio.api.enums.v1 import EventType
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowFailureError, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
 from temporalio.worker import Worker
 
+from activities.errors import failure_to_application_error
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT, node_task_queue
 from iarnet.models.activity_io import (
     BeginChangeInput,
@@ -20,7 +22,7 @@ from iarnet.models.activity_io import (
     PrepareChangeInput,
     VerifyInstancesInput,
 )
-from iarnet.models.deployment import Deployment
+from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress
 from iarnet.models.image import BuildResult
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation, Plan
@@ -278,3 +280,46 @@ async def test_permanent_planning_error_is_not_retried(client: Client) -> None:
     assert isinstance(failed.value.cause, ApplicationError)
     assert failed.value.cause.type == "InsufficientCapacity"
     assert fakes.done == ["begin", "import", "analyze", "finish"]
+
+
+class FailureDuringBuild(FakeChangeActivities):
+    """The first start of `web` fails while the image of `api` is being built."""
+
+    def __init__(self, observed: dict[str, str]) -> None:
+        super().__init__(held="build")
+        self._failures = [DeploymentFailure(code="NotReady", message="web is not ready.", observed=observed)]
+
+    @activity.defn
+    async def prepare_change(self, prepare: PrepareChangeInput) -> Plan | None:
+        build = _operation("build").model_copy(update={"component": "api"})
+        return Plan(app="shop", revision=1, cause="deploy", operations=(build, _operation("deploy")))
+
+    @activity.defn
+    async def deploy_instance(self, op_input: OperationInput) -> Instance:
+        await self.reached.wait()
+        if self._failures:
+            raise failure_to_application_error(self._failures.pop())
+        return await super().deploy_instance(op_input)
+
+    @activity.defn
+    async def release_provider(self, op_input: OperationInput) -> None:
+        pass
+
+
+@pytest.mark.parametrize("is_final", [True, False])
+async def test_only_final_failure_is_published_and_cancels_builds(client: Client, is_final: bool) -> None:
+    """An observed port leads to another plan, which needs the image."""
+    fakes = FailureDuringBuild(observed={} if is_final else {"web.port": "3000"})
+    async with start_deployment(client, fakes) as handle:
+        await fakes.reached.wait()
+        progress = DeploymentProgress(app="shop")
+        while not any(row.phase == "failed" for row in progress.components):
+            progress = await handle.query("progress", result_type=DeploymentProgress)
+        fakes.go.set()
+        await asyncio.gather(handle.result(), return_exceptions=True)
+        events = {event.event_type for event in (await handle.fetch_history()).events}
+    assert (progress.status, progress.components[1].detail) == ("running", "web is not ready.")
+    assert (progress.failure is not None) == is_final
+    assert (EventType.EVENT_TYPE_ACTIVITY_TASK_CANCEL_REQUESTED in events) == is_final
+    assert fakes.outcome
+    assert fakes.outcome.status == ("failed" if is_final else "succeeded")

@@ -22,7 +22,7 @@ from activities.options import (
 )
 from iarnet.errors import error_from_details
 from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
-from iarnet.models.deployment import ComponentPhase, OperationState
+from iarnet.models.deployment import ComponentPhase, DeploymentFailure, OperationState
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation, Plan
 from workflows.change.batch import MAX_SUMMARY_LENGTH, run_operation_batch
@@ -30,6 +30,7 @@ from workflows.runtime.activity_calls import execute_on_node
 
 PhaseCallback = Callable[[Operation, ComponentPhase], None]
 StateCallback = Callable[[Operation, OperationState, datetime], None]
+FailureCallback = Callable[[Operation, DeploymentFailure], None]
 
 _START_PHASES: dict[str, ComponentPhase] = {
     "build": "building",
@@ -69,12 +70,14 @@ class PlanExecutor:
         *,
         rolling_back: bool = False,
         on_state: StateCallback = lambda *_: None,
+        on_failure: FailureCallback = lambda *_: None,
     ) -> None:
         self.plan = plan
         self._deployment_id = deployment_id
         self._epoch = epoch
         self._on_phase = on_phase
         self._on_state = on_state
+        self._on_failure = on_failure
         self._held = held
         self._rolling_back = rolling_back
         self._operations = {op.id: op for op in plan.operations}
@@ -101,6 +104,12 @@ class PlanExecutor:
         await asyncio.gather(*self._tasks.values(), *dict.fromkeys(self._batches.values()), return_exceptions=True)
         if self._failure:
             raise self._failure
+
+    def cancel_builds(self) -> None:
+        """Cancel the running builds. `run` waits until they have stopped."""
+        for operation in self.plan.operations:
+            if operation.kind == "build" and self._states.get(operation.id) == "started":
+                self._tasks[operation.id].cancel()
 
     @property
     def unfinished(self) -> list[Operation]:
@@ -176,9 +185,12 @@ class PlanExecutor:
             return
         self._failure = self._failure or error
         if not is_cancelled_exception(error):
-            if to_deployment_failure(error).code != "SpecMismatch":  # never remove an unmanaged container
+            failure = to_deployment_failure(error)
+            if failure.code != "SpecMismatch":  # never remove an unmanaged container
                 self.failed.append(operation)
-            self._on_phase(operation, "failed")
+            self._on_failure(operation, failure)
+        elif operation.kind == "build":
+            self._on_phase(operation, "cancelled")
 
     async def _execute(self, operation: Operation) -> None:
         if operation.kind == "commit":

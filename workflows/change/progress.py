@@ -21,6 +21,7 @@ _PHASE_ICONS: dict[ComponentPhase, str] = {
     "completed": "✅",
     "kept": "✅",
     "failed": "❌",
+    "cancelled": "🚫",
     "rolled-back": "↩️",
 }
 
@@ -65,6 +66,11 @@ class ProgressTracker:
         self._phases.record(operation, phase)
         self._update(components=self._phases.rows)
 
+    def record_failure(self, operation: Operation, failure: DeploymentFailure) -> None:
+        """Show in a component's row why one of its operations failed."""
+        self._phases.record_failure(operation, failure.message)
+        self._update(components=self._phases.rows)
+
     def record_rollback_phase(self, operation: Operation, phase: ComponentPhase) -> None:
         """Update a component's row when one of its rollback operations enters `phase`."""
         self._phases.record_rollback(operation, phase)
@@ -84,7 +90,7 @@ class ProgressTracker:
         self._update(status=status, failure=failure, step="")
 
     def set_failure(self, failure: DeploymentFailure) -> None:
-        """Publish the failure while compensation is still running."""
+        """Publish the failure while other operations or the compensation are still running."""
         self._update(failure=failure)
 
     def _update(self, **changes: object) -> None:
@@ -98,7 +104,7 @@ class ProgressTracker:
         cached, line = self._row_cache.get(row.component, (None, ""))
         if cached is not row:
             state = f"{_PHASE_ICONS.get(row.phase, '⏳')}\u00a0{row.phase}"
-            line = _render_row(row.component, state, row.detail, row.provider_id)
+            line = _render_row(row.component, state, _escape_cell(row.detail), row.provider_id)
             self._row_cache[row.component] = row, line
         return line
 
@@ -116,6 +122,11 @@ def _render_details(progress: DeploymentProgress, rows: Iterable[str]) -> str:
         lines += [_render_row("component", "state", "reason", "provider"), "|---" * 4 + "|"]
         lines += rows
     return "\n".join(lines)
+
+
+def _escape_cell(text: str) -> str:
+    """Escape a table cell, which `|` ends even inside a code span."""
+    return re.sub(r"(?<!\\)\|", r"\\|", _escape_markdown(text))
 
 
 def _escape_markdown(text: str) -> str:

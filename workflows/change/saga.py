@@ -177,18 +177,17 @@ class ChangeSaga:
             self.tracker.record_phase,
             self.held_instances,
             on_state=self.tracker.timeline.record,
+            on_failure=self._report_failure,
         )
         try:
             await self._executor.run()
         except (ActivityError, IarnetError) as error:
             raise_if_cancelled()
             failure = to_deployment_failure(error)
+            if not self._should_replan(failure):
+                raise
             if self._list_refusals(failure):
                 self._refusal = failure
-                return failure
-            known = failure.observed.keys() <= self._request.observed.keys()
-            if known or self._request.revision is not None:
-                raise
             return failure
         raise_if_cancelled()  # cancellation may arrive together with the last operation's result
         await self._verify_instances(deployment, self._plan)
@@ -197,6 +196,19 @@ class ChangeSaga:
     async def _prepare_execution(self, deployment: Deployment, plan: Plan) -> Plan:
         """Return the operations that remain to be executed. A move executes some before it copies its volumes."""
         return plan
+
+    def _report_failure(self, operation: Operation, failure: DeploymentFailure) -> None:
+        """Show why a component failed. If that ends the change, publish the failure and cancel the builds."""
+        assert self._executor is not None, "only the executor reports failures"
+        self.tracker.record_failure(operation, failure)
+        is_first = sum(not succeeded for _, succeeded in self._executor.results) == 1
+        if is_first and not (is_cancel_requested() or self._should_replan(failure)):
+            self.tracker.set_failure(failure)
+            self._executor.cancel_builds()
+
+    def _should_replan(self, failure: DeploymentFailure) -> bool:
+        is_known = failure.observed.keys() <= self._request.observed.keys()
+        return bool(self._list_refusals(failure)) or (not is_known and self._request.revision is None)
 
     def _list_refusals(self, failure: DeploymentFailure) -> list[OwnerRefusal]:
         """Return the peer's refusal that caused the failure. One that is known does not count, so replanning ends."""

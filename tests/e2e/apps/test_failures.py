@@ -5,9 +5,11 @@ import socket
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
+from uuid import uuid4
 
 import docker
 import httpx
+import psutil
 import pytest
 
 from tests.support.node.busybox import SERVE, application, component, render_manifest, server, worker
@@ -62,6 +64,50 @@ def test_build_failure(running: NodeProcess, repositories: Path) -> None:
     after = running.instances("build")
     assert {name: id for name, id in after.items() if name in kept} == kept
     assert "iarnet-build-web-r2-0" in after
+
+
+def test_failure_is_shown_at_once_and_cancels_builds(
+    running: NodeProcess, engine: docker.APIClient, repositories: Path
+) -> None:
+    def touch(name: str, path: str) -> None:
+        instance = f"iarnet-early-{name}-r1-0"
+        until(lambda: running.instances("early").get(instance), f"{instance} starts")
+        engine.exec_start(engine.exec_create(find_container(engine, instance), ["touch", path])["Id"])
+
+    def find_build_steps() -> list[psutil.Process]:
+        return [each for each in psutil.process_iter(["cmdline"]) if each.info["cmdline"] == ["sleep", "7654"]]
+
+    fails = SLOW.replace("do ", "do test -e /tmp/no && echo no luck && exit 3; ")
+    source = application(
+        repositories / "early",
+        server(command=fails),
+        server("slow", command=SLOW),
+        ("built", "  built: {build: ., dockerfile: Dockerfile, kind: worker, health: none}\n"),
+        Dockerfile=f"FROM {IMAGE}\nRUN sleep 7654 || echo {uuid4()}\nCMD sleep 1000000\n",
+    )
+    running.ok("import", source.url, "--name", "early")
+    accepted = running.api("POST", "/api/v1/apps/early/deploy", {})
+    until(find_build_steps, "the build runs")
+    touch("slow", "/tmp/index.html")
+    touch("web", "/tmp/no")
+
+    until(lambda: not find_build_steps(), "the build ends on the engine")
+    status = running.ok("status", "early").out
+    assert "deploying" in status, "slow is still starting"
+    assert "web exited with code 3 during startup." in status
+    assert "| no luck" in status
+
+    touch("slow", "/tmp/go")
+    progress = running.wait_for_run(accepted)
+    assert (progress["status"], progress["failure"]["code"]) == ("failed", "InstanceExited")
+    phases = {row["component"]: row["phase"] for row in progress["components"]}
+    assert phases == {"web": "failed", "slow": "healthy", "built": "cancelled"}
+    assert find_leaks(running, "early") == []
+
+    accepted = running.api("POST", "/api/v1/apps/early/retry", {})
+    touch("web", "/tmp/go")
+    until(find_build_steps, "the retry builds again")[0].kill()
+    assert running.wait_for_run(accepted)["status"] == "succeeded"
 
 
 def test_component_never_becomes_ready(running: NodeProcess, repositories: Path) -> None:
@@ -229,5 +275,5 @@ def test_failed_replica_leaves_the_other_reachable(
     until(lambda: row() == ("starting", "new, 1 of 2 done"), "one of them is healthy")
     do(1, "touch", "/tmp/no")
     assert running.wait_for_run(accepted)["failure"]["message"] == "web exited with code 3 during startup."
-    assert row() == ("failed", "deploy failed")
+    assert row() == ("failed", "web exited with code 3 during startup.")
     assert httpx.get(f"{running.address('uneven')}/hostname").status_code == 200

@@ -18,8 +18,11 @@ def replicas(kind: OperationKind, count: int, reason: str = "new") -> list[Opera
 
 def record_steps(phases: ComponentProgressTable, *steps: tuple[Operation, ComponentPhase]) -> list[str]:
     lines = []
-    for step in steps:
-        phases.record(*step)
+    for operation, phase in steps:
+        if phase == "failed":
+            phases.record_failure(operation, "web exited\nwith code 3.")
+        else:
+            phases.record(operation, phase)
         (row,) = phases.rows
         lines.append(f"{row.phase} - {row.detail}")
     return lines
@@ -50,7 +53,7 @@ def test_component_fails_if_any_replica_fails(ends: tuple[ComponentPhase, ...]) 
     operations = replicas("deploy", 3)
     phases = ComponentProgressTable(operations)
     lines = record_steps(phases, *zip(operations, ends, strict=True))
-    assert lines[-1] == "failed - deploy failed"
+    assert lines[-1] == "failed - web exited with code 3."
     assert "healthy - new" not in lines
     assert phases.rows[0].instance == f"web-{ends.index('failed')}"
 

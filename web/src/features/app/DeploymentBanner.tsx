@@ -11,7 +11,7 @@ export function DeploymentBanner({ app }: { app: App }) {
   const t = useT();
   const onDeploymentPage = useMatch("/apps/:app/deployments/*");
   const { deployment } = app;
-  const failed = getFailedDeployment(app);
+  const failed = deployment?.status === "running" && deployment.failure ? deployment : getFailedDeployment(app);
   if (!deployment || onDeploymentPage || !(failed || deployment.status === "running")) return null;
   const values = { cause: t(`cause.${deployment.cause}`), number: deployment.number };
   const action = (
@@ -27,7 +27,7 @@ export function DeploymentBanner({ app }: { app: App }) {
   return (
     <Alert
       tone="danger"
-      title={t(failed.status === "failed" ? "banner.failed" : "banner.rolledBack", values)}
+      title={t(failed.status === "rolled-back" ? "banner.rolledBack" : "banner.failed", values)}
       action={action}
     >
       {failure && (

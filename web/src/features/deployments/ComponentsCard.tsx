@@ -56,6 +56,7 @@ function Summary({ row, assignment, running }: { row: Row; assignment: Assignmen
   const t = useT();
   const tone = (running || TONES[row.phase] !== "info" ? TONES[row.phase] : undefined) ?? "neutral";
   const interrupted = !running && (row.phase === "waiting" || TONES[row.phase] === "info");
+  const stopped = row.phase === "failed" || row.phase === "cancelled";
   const providers = assignment ? listProviders(assignment) : [row.provider_id];
   return (
     <span className="grid min-w-0 flex-1 grid-cols-[minmax(0,1fr)_auto] items-center gap-x-4 gap-y-1 text-[13px] md:grid-cols-[9rem_7rem_10rem_minmax(0,1fr)]">
@@ -71,7 +72,7 @@ function Summary({ row, assignment, running }: { row: Row; assignment: Assignmen
         {row.output ? (
           <span className="block truncate font-mono text-xs">{parseAnsi(row.output).text}</span>
         ) : (
-          <InlineCode text={assignment?.reason || row.detail} />
+          <InlineCode text={(!stopped && assignment?.reason) || row.detail} />
         )}
       </span>
     </span>

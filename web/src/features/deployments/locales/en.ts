@@ -164,6 +164,7 @@ export const en = {
     failed: "Failed",
     removing: "Removing",
     removed: "Removed",
+    cancelled: "Cancelled",
     "rolled-back": "Rolled back",
   },
   causes: {

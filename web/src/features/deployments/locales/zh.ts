@@ -166,6 +166,7 @@ export const zh: Translation<typeof en> = {
     failed: "失败",
     removing: "移除中",
     removed: "已移除",
+    cancelled: "已取消",
     "rolled-back": "已回滚",
   },
   causes: {
