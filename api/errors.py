@@ -68,6 +68,9 @@ _PATTERN_DESCRIPTIONS = {
 }
 """Descriptions that replace regular expressions in validation errors."""
 
+INVALID_VALUE_HINT = "Correct the value, and send the request again."
+"""The next step for a value that breaks a rule which the schema cannot express."""
+
 
 class ProblemDetails(Value):
     """Error response. `code` is stable, `where` names the affected object, `log` is the log tail of a failure."""
@@ -207,13 +210,37 @@ async def _handle_temporal_error(request: Request, error: Exception) -> JSONResp
 async def _handle_validation_error(request: Request, error: Exception) -> JSONResponse:
     """Report the first invalid field without echoing its value, which may be a secret."""
     assert isinstance(error, RequestValidationError)
-    first = error.errors()[0]
-    where = ".".join(_printable(part) for part in first["loc"] if part != "[key]")
-    rest = len(error.errors()) - 1
-    form = _PATTERN_DESCRIPTIONS.get(first.get("ctx", {}).get("pattern"))
-    what = f"must be {form}" if form else _printable(first["msg"])
+    by_field: dict[str, list[Any]] = {}
+    for problem in error.errors():
+        by_field.setdefault(_locate_field(problem, error.body), []).append(problem)
+    where, problems = next(iter(by_field.items()))
+    rest = len(by_field) - 1
+    # A field has one problem for each member of its union type.
+    what = ", or ".join(dict.fromkeys(map(_describe_problem, problems)))
     message = f"{where}: {what}" + (f" (and {rest} more)." if rest else ".")
-    return problem_response(InvalidInput(message, where=where, hint="See /docs for the request schema."))
+    hint = INVALID_VALUE_HINT if problems[0]["type"] == "value_error" else "See /docs for the request schema."
+    return problem_response(InvalidInput(message, where=where, hint=hint))
+
+
+def _locate_field(problem: Any, body: Any) -> str:
+    """Return the path of a field in the request, without the names that Pydantic adds for the members of unions."""
+    source, *parts = problem["loc"]
+    if source != "body" or problem["type"] == "json_invalid":
+        return ".".join(map(_printable, (source, *parts[:1], *(p for p in parts[1:] if isinstance(p, int)))))
+    path, value = [source], body
+    for position, part in enumerate(parts, start=1):
+        if (isinstance(value, dict) and part in value) or (isinstance(value, list) and part in range(len(value))):
+            path.append(part)
+            value = value[part]
+        elif problem["type"] == "missing" and position == len(parts):
+            path.append(part)
+    return ".".join(map(_printable, path))
+
+
+def _describe_problem(problem: Any) -> str:
+    if form := _PATTERN_DESCRIPTIONS.get(problem.get("ctx", {}).get("pattern")):
+        return f"must be {form}"
+    return _printable(re.sub("^Input should ", "must ", problem["msg"].removeprefix("Value error, ")))
 
 
 async def _handle_http_error(request: Request, error: Exception) -> JSONResponse:

@@ -55,7 +55,8 @@ async def request_allocation(
 ) -> ResourceAllocation:
     """Queue a request for capacity. One that can never fit is refused."""
     terms = AllocationTerms(
-        request_id=key or token_hex(16),
+        request_id=body.request_id or key or token_hex(16),
+        requester_id=body.requester_id or "",
         task_type=body.task_type,
         timeout_s=body.timeout_secs,
         duration_s=body.duration_secs,

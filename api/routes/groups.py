@@ -10,6 +10,7 @@ from pydantic import Field
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.schemas.requests import NameOrTitle
 from api.views import peers
 from iarnet.errors import Conflict, Forbidden, NodeUnreachable, NotFound, Unauthorized
 from iarnet.federation.groups.service import GroupService
@@ -37,7 +38,7 @@ class GroupMemberList(Value):
 class CreateGroupBody(Value):
     """A new group. Neither field can be changed later."""
 
-    name: GroupName
+    name: NameOrTitle
     max_members: Annotated[MemberLimit, Field(examples=[4])] = DEFAULT_GROUP_MEMBERS
 
 

@@ -18,6 +18,7 @@ from iarnet.scheduling.queue.allocation_lifecycle import AllocationStatus, deriv
 
 _PRIORITIES = {"low": -100, "normal": 0, "high": 100, "critical": 200}
 
+_Id = Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")]
 _Seconds = Annotated[float, Field(ge=1, le=MAX_ALLOCATION_S), STRICT_NUMBER]
 _Mebibytes = Annotated[int, Field(ge=0, le=2**32), STRICT_NUMBER]
 
@@ -58,6 +59,8 @@ class ResourceRequest(Value):
     """A request for capacity.
 
     Attributes:
+        request_id: Repeating a request with the same ID returns the same allocation. Defaults to the idempotency key.
+        requester_id: On whose behalf the caller asks, for listings. It grants nothing. Defaults to the caller.
         task_type: Describes the work, for listings.
         priority: As for tasks. The names stand for -100, 0, 100 and 200.
         preemptible: Whether a higher priority may take its capacity, which stops the work in it.
@@ -65,11 +68,14 @@ class ResourceRequest(Value):
         duration_secs: How long the capacity is held, unless the allocation is renewed or released.
     """
 
+    request_id: _Id | None = None
+    requester_id: _Id | None = None
     name: ComponentName | None = None
     required_resources: ResourceRequirements = ResourceRequirements()
     task_type: Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=64)] = ""
     priority: (
-        Annotated[int, Field(ge=-1000, le=1000), STRICT_NUMBER] | Literal["low", "normal", "high", "critical"]
+        Annotated[int, Field(ge=-1000, le=1000), STRICT_NUMBER]
+        | Literal["low", "normal", "high", "critical", "Low", "Normal", "High", "Critical"]
     ) = 0
     preemptible: StrictBoolean = True
     timeout_secs: _Seconds = 60
@@ -93,7 +99,7 @@ class ResourceRequest(Value):
                 gpu_models=needs.gpu_models, gpu_memory_bytes=MIB * (needs.gpu_memory_mb or 0), counts=needs.devices
             ),
             placement=PlacementConstraints(**dict(self.placement) | {"data": preferred}),
-            priority=_PRIORITIES[self.priority] if isinstance(self.priority, str) else self.priority,
+            priority=_PRIORITIES[self.priority.lower()] if isinstance(self.priority, str) else self.priority,
             preemptible=self.preemptible,
             timeout_s=0,
         )
@@ -127,6 +133,7 @@ class ResourceAllocation(Value):
     """Capacity that is held without an instance.
 
     Attributes:
+        created_by: The authenticated caller, whereas `requester_id` is what the request says.
         node_id: The ID of the node that holds it or last held it. Empty while it waits, or if the ID is not known.
         message: Why it waits, or what currently hinders it.
         error: Why no capacity was found.
@@ -139,6 +146,7 @@ class ResourceAllocation(Value):
     project: ProjectName
     request_id: str
     requester_id: str
+    created_by: str
     name: str | None
     task_type: str
     priority: int
@@ -182,7 +190,8 @@ def describe_allocation(
         allocation_id=row.id,
         project=row.project,
         request_id=terms.request_id,
-        requester_id=row.actor,
+        requester_id=terms.requester_id or row.actor,
+        created_by=row.actor,
         name=row.spec.name,
         task_type=terms.task_type,
         priority=row.spec.priority,

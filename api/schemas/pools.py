@@ -4,7 +4,8 @@ from typing import Annotated
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import ComponentName, Value
+from api.schemas.requests import NameOrTitle
+from iarnet.models.base import Value
 from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderStatus
 from iarnet.models.resources import Resources
@@ -23,7 +24,7 @@ class PoolBody(Value):
 class CreatePoolBody(PoolBody):
     """A new pool."""
 
-    name: ComponentName
+    name: NameOrTitle
 
 
 class PoolMember(Value):

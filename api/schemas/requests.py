@@ -15,7 +15,7 @@ from pydantic import (
 )
 
 from iarnet.errors import InvalidInput
-from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, PlainText, StrictBoolean, Value
+from iarnet.models.base import NAME_PATTERN, STRICT_NUMBER, AppName, ComponentName, PlainText, StrictBoolean, Value
 from iarnet.models.credential import Destinations
 from iarnet.models.domains import CertificateKind
 from iarnet.models.source import GitSource
@@ -346,6 +346,19 @@ def derive_name(title: str, url: str) -> str:
 
 def _slugify(text: str) -> str:
     return re.sub(r"[^a-z0-9]+", "-", text.lower()).strip("-")[:40].strip("-")
+
+
+def _convert_title(text: str) -> str:
+    if name := text if re.fullmatch(NAME_PATTERN, text) else _slugify(text):
+        return name
+    raise ValueError("must contain a letter from a to z, or a digit")
+
+
+NameOrTitle = Annotated[
+    PlainText,
+    AfterValidator(_convert_title),
+    Field(description="A name, or a title from which it is derived: `GPU Lab` becomes `gpu-lab`.", examples=["lab"]),
+]
 
 
 def _normalize_subdir(path: str) -> str:

@@ -14,6 +14,7 @@ class AllocationTerms(Value):
     """The timeout, duration and expiry of a row of the kind `allocation`.
 
     Attributes:
+        requester_id: On whose behalf it was requested, if the request says so. It is not verified.
         task_type: The requester's description of the work. It does not affect placement.
         timeout_s: How long it may wait for capacity, each time that it has to.
         duration_s: How long it lasts from its first assignment.
@@ -23,6 +24,7 @@ class AllocationTerms(Value):
     """
 
     request_id: str
+    requester_id: str = ""
     task_type: str = ""
     timeout_s: float
     duration_s: float

@@ -5,7 +5,8 @@ from typing import Annotated
 
 from pydantic import AwareDatetime, BaseModel, BeforeValidator, ConfigDict, Field, Strict, StringConstraints
 
-_NAME = StringConstraints(pattern=r"^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$")
+NAME_PATTERN = r"^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$"
+_NAME = StringConstraints(pattern=NAME_PATTERN)
 # The OpenAPI document shows these examples for every field of the type.
 AppName = Annotated[str, _NAME, Field(examples=["shop"])]
 ComponentName = Annotated[str, _NAME, Field(examples=["web"])]

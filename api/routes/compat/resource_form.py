@@ -56,7 +56,15 @@ def _build_registration(form: ResourceForm) -> ProviderRegistration:
 
 
 def _select_credential_key(form: ResourceForm) -> str:
-    key = "token" if form.type == "kubernetes" else _DOCKER_CREDENTIALS.get(form.url.partition(":")[0].lower())
+    scheme = form.url.partition(":")[0].lower()
+    key = "token" if form.type == "kubernetes" else _DOCKER_CREDENTIALS.get(scheme)
+    if key is None and scheme in ("http", "https"):
+        raise InvalidInput(
+            f"A Docker engine has no {scheme}:// URL, and accepts no bearer token.",
+            where="url",
+            hint="For TLS, use tcp://HOST:2376 with the client's private key as the token, and the certificates in "
+            "config.ca_cert and config.client_cert. For SSH, use ssh://USER@HOST with a private key as the token.",
+        )
     if key is None or (key == "client_key" and form.config.get("insecure") == "true"):
         raise InvalidInput(
             "A Docker engine takes a token only over SSH or TLS.",

@@ -218,7 +218,9 @@ def _list_facts(allocation: schemas.ResourceAllocation) -> Iterator[tuple[str, s
     yield from (("Task type", allocation["task_type"]), ("Priority", str(allocation["priority"])))
     yield "Members", ", ".join(allocation["members"])
     yield "Project", allocation["project"]
-    yield "Requested", f"{_format_time(allocation['created_at'])} by {allocation['requester_id']}"
+    yield "Requested", f"{_format_time(allocation['created_at'])} by {allocation['created_by']}"
+    if allocation["requester_id"] != allocation["created_by"]:
+        yield "On behalf of", allocation["requester_id"]
     yield (
         ("Ended", _format_time(ended))
         if (ended := allocation["ended_at"])

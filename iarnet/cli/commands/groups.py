@@ -59,6 +59,7 @@ def create_group(
     session = get_session(ctx)
     limit = {} if max_members is None else {"max_members": max_members}
     group = session.client.post("groups", body={"name": name, **limit})
+    name = group["name"]
     session.output.print_result(
         group, f"Created group {name}. Add nodes with `iarnet network groups invite {name} NODE`."
     )

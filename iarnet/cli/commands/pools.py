@@ -51,7 +51,7 @@ def create_pool(
     """Create a pool from nodes and providers."""
     session = get_session(ctx)
     body = {"nodes": nodes or [], "providers": providers or [], "description": description or ""}
-    _print_pool(session, session.client.post("pools", body={"name": _validate(name)} | body))
+    _print_pool(session, session.client.post("pools", body={"name": name} | body))
 
 
 def edit_pool(

@@ -5,6 +5,8 @@ from typing import Any
 import schemathesis
 from schemathesis import Case, CheckContext, GenerationMode, Response
 
+from api.errors import INVALID_VALUE_HINT
+
 PARTS = ("body", "query", "path", "header")
 
 
@@ -14,7 +16,7 @@ def valid_request_passes_validation(ctx: CheckContext, response: Response, case:
     if response.status_code != 400 or case.meta is None or case.meta.generation.mode != GenerationMode.POSITIVE:
         return
     problem = response.json()
-    is_schema_error = problem["where"].split(".")[0] in PARTS and "Value error" not in problem["detail"]
+    is_schema_error = problem["where"].split(".")[0] in PARTS and problem["hint"] != INVALID_VALUE_HINT
     assert not is_schema_error, f"the schema allows this request: {problem['detail']}"
 
 

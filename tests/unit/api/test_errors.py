@@ -190,3 +190,26 @@ def _wrapped(cause: BaseException) -> WorkflowFailureError:
     )
     activity.__cause__ = cause
     return WorkflowFailureError(cause=activity)
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "start"),
+    [
+        ("allocations", {"priority": "urgent"}, "body.priority: must be a number, or must be 'low', 'normal'"),
+        (
+            "resources",
+            {"id": "a", "type": "redis", "config": {"cpu": []}},
+            "body.config.cpu: must be a valid boolean",
+        ),
+        ("pools", {"name": "a", "nodes": ["b", 1]}, "body.nodes.1: must be a valid string."),
+        ("pools", {"name": "?"}, "body.name: must contain a letter"),
+        ("pools", {}, "body.name: Field required."),
+    ],
+)
+async def test_validation_error_names_only_fields(
+    client: httpx.AsyncClient, path: str, body: object, start: str
+) -> None:
+    problem = (await client.post(f"/api/v1/{path}", json=body)).json()
+    assert problem["detail"].startswith(start)
+    assert problem["where"] == start.partition(":")[0]
+    assert "more)" not in problem["detail"]

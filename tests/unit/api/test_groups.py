@@ -86,3 +86,9 @@ async def test_bad_requests_say_what_to_do(client: httpx.AsyncClient, host: Host
     host.credentials = None
     assert await get_problem(client, "POST", PREFIX, {"name": "other"}) == (409, "Conflict")
     assert (await client.delete(f"{PREFIX}/lab/membership")).status_code == 204
+
+
+@pytest.mark.usefixtures("host")
+async def test_name_is_derived_from_a_title(client: httpx.AsyncClient) -> None:
+    assert (await client.post(PREFIX, json={"name": "AI Research Group"})).status_code == 201
+    assert (await client.get(f"{PREFIX}/ai-research-group")).status_code == 200

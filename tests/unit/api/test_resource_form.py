@@ -133,3 +133,10 @@ async def test_workloads_count_running_instances(client: httpx.AsyncClient) -> N
         "db": (0, 1),
     }
     assert (await client.get("/api/v1/workloads?provider=other")).json() == {"workloads": [], "tasks": []}
+
+
+async def test_docker_over_https_names_the_url_and_credentials_to_use(client: httpx.AsyncClient) -> None:
+    form = {"name": "box", "type": "docker", "url": "https://docker.example.com:2376", "token": "t"}
+    problem = (await client.post("/api/resources", json=form)).json()
+    assert problem["where"] == "url"
+    assert all(each in problem["hint"] for each in ("tcp://HOST:2376", "config.client_cert", "ssh://"))

@@ -176,3 +176,18 @@ async def test_documented_allocation_request_reaches_the_queue(
     assert (spec.placement.data, spec.priority > 0, allocation["task_type"]) == (("llama-3",), True, "inference")
     request["required_resources"] = needs | {"gpu_memory_mb": 2**20}
     assert (await client.post("/api/v1/allocations", json=request)).json()["code"] == "InsufficientCapacity"
+
+
+async def test_allocation_accepts_the_documented_ids_and_priority(client: httpx.AsyncClient) -> None:
+    request = {"request_id": "req-1", "requester_id": "agent-7", "priority": "High"}
+    first = (await client.post("/api/v1/allocations", json=request)).raise_for_status().json()
+    assert (first["request_id"], first["requester_id"], first["priority"]) == ("req-1", "agent-7", 100)
+    assert first["created_by"] not in ("", "agent-7")
+    assert (await client.post("/api/v1/allocations", json=request)).json()["allocation_id"] == first["allocation_id"]
+    assert (await client.post("/api/v1/allocations", json=request | {"priority": "Low"})).status_code == 409
+
+
+@pytest.mark.parametrize(("title", "name"), [("High Performance Pool", "high-performance-pool"), ("a--b", "a--b")])
+async def test_pool_name_is_derived_from_a_title(client: httpx.AsyncClient, title: str, name: str) -> None:
+    created = await client.post("/api/v1/pools", json={"name": title, "providers": ["memory"]})
+    assert created.raise_for_status().json()["name"] == name

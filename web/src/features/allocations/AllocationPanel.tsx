@@ -80,7 +80,7 @@ function AllocationDetails({ allocation }: { allocation: Allocation }) {
     { label: t("devices"), value: formatGrants(allocation.allocated_resources.devices) },
     { label: t("priority"), value: String(allocation.priority) },
     ...useConstraintItems(allocation.placement),
-    { label: t("requester"), value: allocation.requester_id },
+    { label: t("requester"), value: [...new Set([allocation.created_by, allocation.requester_id])].join(" · ") },
     { label: t("requested"), value: <RelativeTime time={allocation.created_at} /> },
     { label: t("expires"), value: !ended_at && expires_at && formatDateTime(expires_at, language) },
     { label: t("ended"), value: ended_at && <RelativeTime time={ended_at} /> },
