@@ -14,10 +14,12 @@ from api.schemas.resources import (
     ManagedResourceList,
     ManagedResourceView,
     ResourceAccepted,
+    ResourceConnection,
     ResourceTypeList,
     UpdateResourceBody,
 )
 from api.views.managed_resources import list_type_views, load_resource_views
+from api.views.resource_connections import load_connection, read_password
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
@@ -97,6 +99,35 @@ async def create_resource(
 async def get_resource(resource: _ResourceName, context: ContextDep) -> ManagedResourceView:
     """Return a resource's settings, status and bound applications."""
     return (await load_resource_views(context, [await context.store.resources.get(resource)]))[0]
+
+
+@router.get(
+    "/resources/{resource}/connection",
+    operation_id="getResourceConnection",
+    summary="Get a resource's connection details",
+    responses=error_responses(NotFound),
+    dependencies=[require("resource.read", "resource")],
+)
+async def get_connection(resource: _ResourceName, context: ContextDep) -> ResourceConnection:
+    """Return the host, port and connection string for each client. The password is masked."""
+    return await load_connection(context, await context.store.resources.get(resource))
+
+
+@router.post(
+    "/resources/{resource}/credentials",
+    operation_id="revealResourceCredentials",
+    summary="Reveal a resource's password",
+    responses=error_responses(NotFound, Conflict),
+    dependencies=[require("app.exec", "resource")],
+)
+async def reveal_credentials(resource: _ResourceName, context: ContextDep) -> ResourceConnection:
+    """Return the connection details with the password. The request is audited.
+
+    It needs `app.exec`, which already allows reading the password from the server's environment.
+    """
+    found = await context.store.resources.get(resource)
+    password = await read_password(context, found)
+    return (await load_connection(context, found, password)).model_copy(update={"password": password})
 
 
 @router.patch(

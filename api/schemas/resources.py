@@ -93,6 +93,36 @@ class ResourceAccepted(ManagedResourceView):
     run: RunAccepted | None
 
 
+class ConnectionDetails(Value):
+    """The address of a resource for one client, and the variables of its type with that address.
+
+    Attributes:
+        url: The connection string, if one of the variables is a URL.
+    """
+
+    host: str = Field(examples=["127.0.0.1"])
+    port: int = Field(examples=[15432])
+    url: str = Field(examples=["postgresql://app:********@127.0.0.1:15432/app"])
+    variables: dict[str, str]
+
+
+class ResourceConnection(Value):
+    """The ways to connect to a resource that IARNet runs. For any other resource, all fields are empty.
+
+    Attributes:
+        apps: By the name of a bound application, once it has an address.
+        local: For a client on the caller's machine, while `forward_command` runs. Null if there is no such command.
+        password: Set only if it was revealed. Otherwise, it is masked in the other fields too.
+        shell: The command to execute in the component `server` to get the database's own client.
+    """
+
+    apps: dict[str, ConnectionDetails] = {}
+    local: ConnectionDetails | None = None
+    forward_command: tuple[str, ...] = ()
+    password: str | None = Field(default=None, repr=False)
+    shell: tuple[str, ...] = ()
+
+
 class ResourceTypeView(Value):
     """A type from which resources are created.
 

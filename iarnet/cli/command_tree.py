@@ -331,6 +331,7 @@ def _load_resources() -> Command:
             "ls": resources.list_resources,
             "types": resources.list_types,
             "show": resources.show_resource,
+            "connect": resources.connect_resource,
             "create": resources.create_resource,
             "import": resources.register_resource,
             "set": resources.update_resource,

@@ -139,6 +139,7 @@ class ResourceType(Value):
         backup: Without it, a backup is a copy of the component's volumes.
         rotate: Runs in the instance and sets the password to the line on stdin. It can be repeated. The instance must
             be restarted afterward. Without it, the server reads its password at every start, so a restart is enough.
+        shell: The server's own client, signed in from the instance's environment. It reads a terminal or a script.
         upgrade: How data reaches another major version: the new server reads the old volume (`in-place`), or a dump
             must be restored into an empty one (`restore`).
     """
@@ -150,6 +151,7 @@ class ResourceType(Value):
     binding: BindingTemplate = BindingTemplate()
     backup: BackupCommands | None = None
     rotate: Command | None = None
+    shell: Command | None = None
     upgrade: Literal["in-place", "restore"] = "in-place"
 
     @model_validator(mode="after")

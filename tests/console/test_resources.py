@@ -88,10 +88,15 @@ def test_database_is_created_bound_rotated_and_deleted(
     inspect(page, "resource", "[data-binding]")
 
     before = read_password()
+    connection = page.get_by_role("region", name="Connect")
+    expect(connection).to_contain_text("postgresql://app:********@127.0.0.1:15432/sales")
+    click(connection, "Show password")
+    expect(connection).to_contain_text(f"DB_DATABASE_URL=postgresql://app:{before}@")
     click(page, "Rotate password")
     confirm(page, "Rotate the password of orders?", "Rotate password")
     expect_outcome(page, "Rotated the password of orders")
     assert before != read_password() != ""
+    expect(connection).not_to_contain_text(before)
 
     click(page, "Delete")
     expect(dialog).to_contain_text("Unbind it from these applications first: reader")

@@ -1,11 +1,13 @@
 """The `resources` commands that create, list, change and delete managed resources."""
 
+import shlex
 import sys
 from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import DetachOption, YesOption, confirm_action, is_app_name, parse_key_values
+from iarnet.cli.commands.exec import exec_command
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import follow_run
@@ -55,15 +57,40 @@ def list_types(
     return session.output.print_table(("setting", "values", "default", "description"), rows)
 
 
-def show_resource(ctx: typer.Context, name: ResourceArgument) -> None:
-    """Show a resource's status and settings."""
+def show_resource(
+    ctx: typer.Context,
+    name: ResourceArgument,
+    reveal: Annotated[bool, typer.Option("--reveal", help="Include the password. The request is audited.")] = False,
+) -> None:
+    """Show a resource and how to connect to it."""
     session = get_session(ctx)
     found = session.client.get("resources", validate_resource_name(name))
+    if reveal:
+        connection = session.client.post("resources", name, "credentials")
+    else:
+        connection = session.client.get("resources", name, "connection")
+    if session.output.json:
+        return session.output.print_json({**found, "connection": connection})
     _print_status(session, found)
-    if not session.output.json:
-        rows = [*found["config"].items(), ("bound to", ", ".join(found["bound_apps"]) or "nothing")]
-        for key, value in rows:
-            session.output.print_text(f"  {key}: {value}")
+    for key, value in [*found["config"].items(), ("bound to", ", ".join(found["bound_apps"]) or "nothing")]:
+        session.output.print_text(f"  {key}: {value}")
+    return _print_connection(session, name, connection)
+
+
+def connect_resource(ctx: typer.Context, name: ResourceArgument) -> None:
+    """Open a database's shell, such as psql.
+
+    The client runs next to the server, and is already signed in. It also reads piped input:
+    `iarnet resources connect main < schema.sql`. Exits with the client's exit code.
+    """
+    session = get_session(ctx)
+    if session.output.json:
+        raise InvalidInput("The output of a shell is not JSON.", where="--json", hint="Omit --json.")
+    shell = session.client.get("resources", validate_resource_name(name), "connection")["shell"]
+    if not shell:
+        hint = f"Use your own client; see `iarnet resources show {name}`."
+        raise InvalidInput(f"{name} is not a database with a shell that IARNet runs.", where="NAME", hint=hint)
+    exec_command(ctx, name, "server", list(shell), stdin=True)
 
 
 def create_resource(
@@ -185,6 +212,27 @@ def _print_status(session: CliSession, resource: schemas.ManagedResourceView) ->
     place = f" ({location})" if (location := _locate(resource)) else ""
     text = f"{resource['id']}: {resource['type']}, {resource['status']}{place}. {resource['message']}"
     session.output.print_result(resource, text.strip())
+
+
+def _print_connection(session: CliSession, name: str, connection: schemas.ResourceConnection) -> None:
+    output = session.output
+    if connection["password"]:
+        output.print_text(f"  password: {connection['password']}")
+    clients = {f"From the application {app}": details for app, details in connection["apps"].items()}
+    if local := connection["local"]:
+        clients[f"From your machine, while `{shlex.join(connection['forward_command'])}` runs"] = local
+    for title, details in clients.items():
+        output.print_text(f"{title}:", "bold")
+        output.print_text(f"  host: {details['host']}")
+        output.print_text(f"  port: {details['port']}")
+        for variable, value in details["variables"].items():
+            output.print_text(f"  {variable}={value}")
+    if local and not connection["apps"]:
+        output.print_note(f"Connect an application with `iarnet resources bind {name} APP`.")
+    if connection["shell"]:
+        output.print_note(f"Open its shell with `iarnet resources connect {name}`.")
+    if clients and not connection["password"]:
+        output.print_note("Add --reveal to show the password.")
 
 
 def _locate(resource: schemas.ManagedResourceView) -> str:

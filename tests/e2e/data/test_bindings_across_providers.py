@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -33,6 +34,7 @@ component:
   secrets: {{PASSWORD: password}}
   health: {{type: tcp, interval: 1s}}
   stop_grace_period: 0s
+shell: [cat, /tmp/p/index.html, '-']
 binding:
   port: 8080
   env: {{VAULT_URL: "http://app:{{{{password}}}}@{{{{host}}}}:{{{{port}}}}/"}}
@@ -87,8 +89,12 @@ def test_client_reaches_its_resource_from_every_provider(
     def run_script(script: str) -> str:
         return hub.cli("exec", "-a", "caller", "web", "--", "sh", "-c", script).out.strip()
 
+    def read_connection() -> Any:
+        return hub.ok("--json", "resources", "show", "safe", "--reveal").json["connection"]
+
     def assert_connected() -> None:
         until(lambda: run_script('timeout 5 wget -qO- "$VAULT_URL"') == "ok", "the client connects", WITHIN_S)
+        assert read_connection()["apps"]["caller"]["url"] == run_script('echo "$VAULT_URL"')
 
     hub.ok("resources", "create", "vault", "safe", "--provider=local-docker")
     source = application(tmp_path / "caller", worker("web", placement="{provider: other}", stop_grace_period="0s"))
@@ -102,6 +108,8 @@ def test_client_reaches_its_resource_from_every_provider(
     hub.ok("apps", "move", "-a", "safe", "server", "--to=other")
     assert_connected()
     assert (hub.instances("caller"), run_script('echo "$VAULT_URL"')) == (instances, url)
+    assert read_connection()["forward_command"][0] == ("iarnet" if setup == "with_peer" else "kubectl")
+    assert hub.ok("resources", "connect", "safe").out == "ok\n"
 
     hub.ok("deploy", "caller", "--set=web.placement.provider=local-docker")
     assert_connected()

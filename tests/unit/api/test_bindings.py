@@ -3,6 +3,7 @@
 import httpx
 
 from api.context import ApiContext
+from iarnet.data.bindings.connections import name_password_secret
 from iarnet.data.bindings.validation import build_binding
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.resource_binding import BindRequest
@@ -58,3 +59,17 @@ async def test_list_has_the_names_of_variables_but_no_values(client: httpx.Async
     assert (found["state"], found["variables"]) == ("pending", ["APP_VECTORS_URL"])
     assert "example.com" not in listed.text
     assert (await client.get("/api/v1/resources/vectors/bindings")).json() == listed.json()
+
+
+async def test_only_a_generated_password_is_revealed_and_only_with_exec(
+    client: httpx.AsyncClient, shop: ApiContext
+) -> None:
+    await register(shop, "outside", "postgresql://ops@pg.example.com/orders")
+    assert (await client.post("/api/v1/resources/outside/credentials")).json()["code"] == "Conflict"
+    main = ManagedResource(name="main", project="default", kind="template", type="postgres", created_at=shop.clock())
+    await shop.store.resources.create(main)
+    await shop.secrets.put(name_password_secret("main"), "generated")
+    path, operator = "/api/v1/resources/main", bearer(await add_user(shop, "ada", "operator"))
+    assert (await client.get(f"{path}/connection", headers=operator)).json()["password"] is None
+    assert (await client.post(f"{path}/credentials", headers=operator)).status_code == 403
+    assert (await client.post(f"{path}/credentials")).json()["password"] == "generated"

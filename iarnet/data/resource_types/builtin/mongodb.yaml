@@ -68,3 +68,9 @@ rotate:
         db.auth(user, old);
         db.changeUserPassword(user, password);
       }' >&2
+shell:
+  - sh
+  - -ec
+  - |
+    HOME=/tmp exec mongosh --quiet "$MONGO_INITDB_DATABASE" --shell --eval '
+      void db.getSiblingDB("admin").auth(process.env.MONGO_INITDB_ROOT_USERNAME, process.env.MONGO_INITDB_ROOT_PASSWORD)'

@@ -100,3 +100,9 @@ rotate:
     literal=$(printf '%s' "$new" | sed "s/[\\\\']/&&/g")
     case "$client" in *mariadb) value="PASSWORD('$literal')" ;; *) value="'$literal'" ;; esac
     printf 'SET PASSWORD = %s;\n' "$value" | MYSQL_PWD="$MYSQL_PASSWORD" sql
+shell:
+  - sh
+  - -ec
+  - |
+    export MYSQL_PWD="$MYSQL_PASSWORD" MYSQL_HISTFILE=/dev/null
+    exec "$(command -v mariadb || command -v mysql)" --host=127.0.0.1 --user="$MYSQL_USER" "$MYSQL_DATABASE"

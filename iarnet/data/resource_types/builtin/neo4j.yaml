@@ -62,3 +62,9 @@ binding:
     NEO4J_URI: "bolt://{{host}}:{{port}}"
     NEO4J_USERNAME: neo4j
     NEO4J_PASSWORD: "{{password}}"
+shell:
+  - sh
+  - -ec
+  - |
+    export NEO4J_USERNAME=neo4j NEO4J_PASSWORD="$RESOURCE_PASSWORD"
+    exec cypher-shell --address bolt://127.0.0.1:7687 --history in-memory

@@ -142,3 +142,9 @@ rotate:
     \getenv password NEW_PASSWORD
     ALTER ROLE CURRENT_USER PASSWORD :'password';
     SQL
+shell:
+  - sh
+  - -ec
+  - |
+    export PGUSER="$POSTGRES_USER" PGPASSWORD="$POSTGRES_PASSWORD" PGDATABASE="$POSTGRES_DB" PSQL_HISTORY=/dev/null
+    exec psql --set=ON_ERROR_STOP=1

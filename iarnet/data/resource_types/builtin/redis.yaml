@@ -54,3 +54,4 @@ backup:
       redis-cli replicaof no one | grep -q OK
       while redis-cli info persistence | grep -Eq 'aof_rewrite_(in_progress|scheduled):1'; do sleep 0.1; done
       redis-cli info persistence | grep -q aof_last_bgrewrite_status:ok
+shell: [env, REDISCLI_HISTFILE=/dev/null, redis-cli]

@@ -24,6 +24,7 @@ import { BackupsCard } from "@/features/backups/BackupsCard";
 import { MissingBackups } from "@/features/backups/MissingBackups";
 import { BindingsCard } from "./BindingsCard";
 import { DeleteResourceDialog, RotateDialog, SettingsDialog } from "./ChangeDialogs";
+import { ConnectionCard } from "./ConnectionCard";
 import { useT } from "./locales";
 import { type Resource, resourceQuery, useResourceType } from "./queries";
 
@@ -79,6 +80,10 @@ function ResourceDetails({ resource }: { resource: Resource }) {
       {resource.is_configured && <Alert title={<InlineCode text={t("configured")} />} />}
       {type?.has_data && ["ready", "unhealthy", "stopped"].includes(status) && (
         <MissingBackups app={id} version={status} />
+      )}
+      {kind === "template" && type && !type.is_mounted && (
+        // The key discards revealed details when a rotation or a binding makes them obsolete.
+        <ConnectionCard key={[status, ...resource.bound_apps].join()} resource={resource} />
       )}
       <div className="flex flex-col gap-4 lg:flex-row lg:*:flex-1">
         <FactsCard resource={resource} />
