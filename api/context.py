@@ -77,6 +77,7 @@ class ApiContext:
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
         shared_git_directory: The setting `git.shared_directory`.
         network_pool: The setting `docker.network_pool`.
+        trace_viewer_url: The setting `telemetry.viewer_url`.
         backup_dir: The directory of the backup target `local`.
         host: Measures the machine that this process runs on.
         log: The newest entries of this process's log.
@@ -126,6 +127,7 @@ class ApiContext:
     allowed_hosts: tuple[str, ...] = ()
     shared_git_directory: Path | None = None
     network_pool: str = "10.210.0.0/16"
+    trace_viewer_url: str = ""
     backup_dir: Path = Path("backups")
     region: str = "default"
     datacenter: str = "dc1"

@@ -20,6 +20,7 @@ from iarnet.models.base import Timestamp, Value
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance, LogLine, LogQuery
 from iarnet.monitoring.log_collector import MAX_COPIED_LINES
+from iarnet.monitoring.trace_links import find_trace_url
 from iarnet.providers.base import Provider
 from iarnet.store.base import MAX_CLOCK_SKEW
 
@@ -33,13 +34,14 @@ _FOLLOW_ALL = LogQuery(tail=100_000, follow=True)
 
 
 class LogEntry(Value):
-    """A log line with its component and instance."""
+    """A log line with its component and instance. `trace_url` opens the trace that it names in the viewer."""
 
     component: str
     instance: str
     time: Timestamp | None = None
     stream: str = Field(examples=["stdout"])
     text: str
+    trace_url: str | None = None
 
 
 class LogProblem(Value):
@@ -393,7 +395,8 @@ class LogReader:
         text = self._redact(text)
         if not self._selection.matches(time, text):
             return None
-        return LogEntry(component=component, instance=instance, time=time, stream=stream, text=text)
+        url = find_trace_url(self._context.trace_viewer_url, text)
+        return LogEntry(component=component, instance=instance, time=time, stream=stream, text=text, trace_url=url)
 
 
 async def _follow_instances(

@@ -10,6 +10,8 @@ from pydantic import AfterValidator, Field, SecretStr, model_validator
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
 
+TRACE_ID_PLACEHOLDER = "{trace_id}"
+
 # A field name and a visible ASCII value (RFC 9110, section 5).
 _HEADER_NAME, _HEADER_VALUE = re.compile(r"[a-z0-9!#$&'*+.^_`|~-]+"), re.compile(r"[ -~]+")
 
@@ -17,6 +19,14 @@ _HEADER_NAME, _HEADER_VALUE = re.compile(r"[a-z0-9!#$&'*+.^_`|~-]+"), re.compile
 def _validate_collector_url(text: str) -> str:
     if text and not text.startswith(("http://", "https://")):
         raise ValueError("must be a URL that starts with http:// or https://")
+    return text
+
+
+def _validate_viewer_url(text: str) -> str:
+    if text and not (re.fullmatch(r"https?://[^/?#@{\s]+[/?#][!-~]*", text) and TRACE_ID_PLACEHOLDER in text):
+        raise ValueError(
+            "must be a URL such as http://localhost:16686/trace/{trace_id}, without spaces or a password"
+        )
     return text
 
 
@@ -37,6 +47,9 @@ class TelemetrySettings(Value):
         ge=0,
         le=1,
         description="fraction of new requests that the gateways trace, from 0 to 1; 0 disables request tracing",
+    )
+    viewer_url: Annotated[str, AfterValidator(_validate_viewer_url)] = Field(
+        default="", description="URL of a trace in your viewer, with `{trace_id}`; log lines link to it"
     )
 
     @property

@@ -45,7 +45,8 @@ def built_console() -> None:
 @pytest.fixture(scope="package")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
     """Start one node for the tests of this directory. Each test uses its own applications."""
-    with run_node(tmp_path_factory.mktemp("node"), docker_url) as made:
+    viewer = "https://traces.example.org/trace/{trace_id}"
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, IARNET_TELEMETRY__VIEWER_URL=viewer) as made:
         yield made
 
 

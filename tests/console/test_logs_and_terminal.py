@@ -205,3 +205,17 @@ def test_log_resumes_after_a_node_restart(
     until(lambda: len(download_lines(page)) > before + 10, "later lines arrive")
     lines = download_lines(page)
     assert lines == [str(n + 1) for n in range(len(lines))]
+
+
+def test_line_links_to_its_trace(page: Page, node: NodeProcess, tmp_path: Path) -> None:
+    trace = "0af7651916cd43dd8448eb211c80319c"
+    talker = worker(
+        "api", f"sh -c 'echo ready; echo GET /orders trace_id={trace}; sleep 9999'", stop_grace_period="0s"
+    )
+    node.ok("deploy", application(tmp_path / "linked", talker).url, "--name", "linked")
+    page.goto("/ui/apps/linked/logs")
+    link = page.get_by_role("log").get_by_role("link", name="Trace")
+    expect(link).to_have_attribute("href", f"https://traces.example.org/trace/{trace}")
+    assert_accessible(page)
+    page.goto("/ui/apps")
+    node.ok("delete", "linked", "--yes")

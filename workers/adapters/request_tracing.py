@@ -13,4 +13,5 @@ def create_request_tracing(settings: TelemetrySettings) -> RequestTracing | None
         sample_rate=settings.request_sample_rate,
         headers=tuple(settings.parse_headers().items()),
         trusted_certificates=settings.read_trusted_certificates(),
+        viewer_url=settings.viewer_url,
     )

@@ -57,6 +57,7 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         authority=node.issuers.get_ca_certificate,
         temporal_ui_socket=node.temporal_ui_socket,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
+        trace_viewer_url=settings.telemetry.viewer_url,
         backup_dir=settings.backup_dir,
         shared_git_directory=settings.git.shared_directory,
         network_pool=settings.docker.network_pool,

@@ -28,6 +28,7 @@ httpd -f -p 8080 -h /www & wait
 FAIL = "#!/bin/sh\nprintf 'HTTP/1.0 500 Error\\r\\n\\r\\n'\n"
 CALL_API = """#!/bin/sh
 printf 'Content-Type: text/plain\\r\\n\\r\\n'
+echo "GET /order $HTTP_TRACEPARENT" > /proc/1/fd/1
 wget -q -O - --header "traceparent: $HTTP_TRACEPARENT" http://api:8080/cgi-bin/context
 """
 SHOW_CONTEXT = "#!/bin/sh\nprintf 'Content-Type: text/plain\\r\\n\\r\\n%s' $HTTP_TRACEPARENT\n"
@@ -45,6 +46,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str, collector: C
         "IARNET_LOGS__INTERVAL": "1",
         "IARNET_TELEMETRY__ENDPOINT": collector.url,
         "IARNET_TELEMETRY__REQUEST_SAMPLE_RATE": "1",
+        "IARNET_TELEMETRY__VIEWER_URL": "https://traces.example.org/trace/{trace_id}",
     }
     with run_node(tmp_path_factory.mktemp("observed"), docker_url, **settings) as made:
         yield made
@@ -117,7 +119,9 @@ def test_one_trace_spans_two_components(node: NodeProcess, repositories: Path, c
     assert [read_attributes(span)["iarnet.instance"] for span in (outer, inner)] == [
         f"iarnet-{app}-{name}-r1-0" for name in ("web", "api")
     ]
-    node.ok("apps", "rm", app, "--yes")
+    (line,) = read_log(node, app, "--search", trace)
+    assert line.endswith(f"  https://traces.example.org/trace/{trace}")
+    node.ok("delete", app, "--yes")
 
 
 def test_availability_counts_requests_absence_and_downtime(node: NodeProcess, repositories: Path) -> None:

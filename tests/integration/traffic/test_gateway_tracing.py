@@ -2,6 +2,7 @@
 
 import ssl
 from collections.abc import AsyncIterator, Iterator
+from contextlib import aclosing
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import pytest
 from opentelemetry.proto.trace.v1.trace_pb2 import Span
 
 from iarnet.models.domains import Domain
+from iarnet.traffic.gateway.envoy.config.access_log import set_access_log_sample_rate
 from iarnet.traffic.gateway.envoy.config.request_tracing import TRACING, RequestTracing
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 from tests.support.monitoring.otlp_receiver import Collector, read_attributes, run_collector
@@ -85,6 +87,18 @@ async def test_caller_decides_about_sampling(harness: GatewayHarness, collector:
     span = await wait_for_span(collector, await send(harness.url, replica, traceparent=f"00-{TRACE}-{PARENT}-01"))
     assert (span.trace_id.hex(), span.parent_span_id.hex()) == (TRACE, PARENT)
     assert collector.spans == [span]
+
+
+async def test_access_log_links_only_recorded_traces(harness: GatewayHarness, collector: Collector) -> None:
+    replica, viewer = await harness.replica(), "https://viewer.test/explore?q=%22{trace_id}%22"
+    await restart_with(harness, RequestTracing(f"{collector.url}/v1/traces", 1, viewer_url=viewer))
+    async with aclosing(EnvoyAdminClient(harness.paths.admin)) as admin:
+        await set_access_log_sample_rate(admin, 1)
+    await send(f"{harness.url}/dropped", replica, traceparent=f"00-{TRACE}-{PARENT}-00")
+    span = await wait_for_span(collector, await send(f"{harness.url}/recorded", replica))
+    await eventually(lambda: len(harness.access_log_entries()) >= 2, EXPORT_TIMEOUT_S)
+    links = sorted((entry["path"], entry.get("trace_url")) for entry in harness.access_log_entries())
+    assert links == [("/dropped", None), ("/recorded", viewer.format(trace_id=span.trace_id.hex()))]
 
 
 async def test_collector_is_verified_and_gets_its_headers(harness: GatewayHarness, tmp_path: Path) -> None:

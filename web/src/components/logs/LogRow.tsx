@@ -1,6 +1,7 @@
 import { memo } from "react";
 import { cn } from "@/lib/cn";
 import { formatNumber } from "@/lib/format";
+import { ExternalLink } from "../ExternalLink";
 import type { Color, Style } from "./ansi";
 import { getReplicaName, type LogLine } from "./lines";
 import { useT } from "./locales";
@@ -72,6 +73,11 @@ export const LogRow = memo(function LogRow({ line, pattern, current, timestamps,
         >
           {replica ?? line.component}
         </span>
+      )}
+      {line.traceUrl && (
+        <ExternalLink href={line.traceUrl} className="shrink-0 select-none self-start">
+          {t("trace")}
+        </ExternalLink>
       )}
       {/* Clipped, so that stacked combining characters can't draw over other lines. */}
       <span className={cn("overflow-y-clip", wrap ? "min-w-0 whitespace-pre-wrap wrap-anywhere" : "whitespace-pre")}>

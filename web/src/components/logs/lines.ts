@@ -23,6 +23,7 @@ export interface LogLine {
   component?: string | undefined;
   instance?: string | undefined;
   stream?: string | undefined;
+  traceUrl?: string | undefined;
 }
 
 /** Convert an entry of the API, or bare text, to a line. `id` must be unique among the lines of a viewer. */
@@ -39,6 +40,7 @@ export function toLogLine(entry: Pick<LogEntry, "text"> & Partial<LogEntry>, id:
     component: entry.component,
     instance: entry.instance,
     stream: entry.stream,
+    traceUrl: entry.trace_url ?? undefined,
   };
 }
 

@@ -12,8 +12,10 @@ from typing import Any, Literal
 from envoy.config.accesslog.v3.accesslog_pb2 import AccessLog
 from envoy.extensions.access_loggers.file.v3.file_pb2 import FileAccessLog
 
+from iarnet.config.telemetry import TRACE_ID_PLACEHOLDER
 from iarnet.errors import GatewayUnavailable
 from iarnet.runtime.controllers import Controller, run_controllers
+from iarnet.traffic.gateway.envoy.config.request_tracing import RequestTracing
 from iarnet.traffic.gateway.envoy.config.typed_config import pack_protobuf_any
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 
@@ -65,6 +67,8 @@ _GRPC_ERROR_STATUS = {
     }
 }
 _GRPC_ERROR = {"and_filter": {"filters": [_GRPC_REQUEST, _GRPC_ERROR_STATUS]}}
+# The tracer writes its sampling decision to the flags of the forwarded header.
+_RECORDED_TRACE = {"name": "traceparent", "string_match": {"suffix": "-01"}, "treat_missing_header_as_empty": True}
 
 _FIELDS: dict[AccessLogKind, dict[str, str]] = {"http": _HTTP_FIELDS, "grpc": _GRPC_FIELDS, "tcp": {}}
 _FAILURE_FILTERS: dict[AccessLogKind, list[Any]] = {
@@ -80,15 +84,27 @@ def virtual_host_metadata(component: str, app: str) -> dict[str, Any]:
     return {"filter_metadata": {"iarnet": {"fields": {k: {"string_value": v} for k, v in fields.items()}}}}
 
 
-def build_access_log(path: Path, app: str, component: str, kind: AccessLogKind) -> list[Any]:
+def build_access_log(
+    path: Path, app: str, component: str, kind: AccessLogKind, tracing: RequestTracing | None = None
+) -> list[Any]:
     """Build the access log configuration of a listener. For TCP, each line describes one connection.
 
-    `app` and `component` may be the format operators `APP_FROM_METADATA` and `COMPONENT_FROM_METADATA`.
+    `app` and `component` may be the format operators `APP_FROM_METADATA` and `COMPONENT_FROM_METADATA`. With
+    `tracing`, the line of a request whose trace was recorded has its `trace_id` and, with a viewer, its `trace_url`.
     """
     line = {"time": "%START_TIME%", "app": app, "component": component, **_FIELDS[kind], **_COMMON_FIELDS}
-    file = FileAccessLog(path=str(path), log_format={"json_format": line})
     log_filter = {"or_filter": {"filters": [*_FAILURE_FILTERS[kind], _UPSTREAM_FAILURE, _SAMPLED]}}
-    return [AccessLog(name="envoy.access_loggers.file", filter=log_filter, typed_config=pack_protobuf_any(file))]
+    if tracing is None:
+        return [_build_file_log(path, line, log_filter)]
+    traced = line | {"trace_id": "%TRACE_ID%"}
+    if tracing.viewer_url:
+        traced["trace_url"] = tracing.viewer_url.replace("%", "%%").replace(TRACE_ID_PLACEHOLDER, "%TRACE_ID%")
+    return [
+        _build_file_log(
+            path, fields, {"and_filter": {"filters": [log_filter, {"header_filter": {"header": header}}]}}
+        )
+        for fields, header in ((traced, _RECORDED_TRACE), (line, _RECORDED_TRACE | {"invert_match": True}))
+    ]
 
 
 def access_log_runtime_value(rate: float) -> dict[str, int]:
@@ -118,6 +134,11 @@ async def run_log_rotation(path: Path, admin: EnvoyAdminClient) -> None:
                 await admin.reopen_logs()
 
     await run_controllers(Controller("access-log-rotation", rotate, scope="process", interval_s=_POLL_INTERVAL_S))
+
+
+def _build_file_log(path: Path, fields: dict[str, str], log_filter: dict[str, Any]) -> Any:
+    file = FileAccessLog(path=str(path), log_format={"json_format": fields})
+    return AccessLog(name="envoy.access_loggers.file", filter=log_filter, typed_config=pack_protobuf_any(file))
 
 
 def _rotate(path: Path) -> None:

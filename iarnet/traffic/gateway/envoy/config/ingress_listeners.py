@@ -141,7 +141,7 @@ def _build_filter_chains(fields: dict[str, Any], routes: str, ingress: IngressCo
 
 def _connection_manager(routes: str, ingress: IngressConfig, *, from_proxies: bool) -> dict[str, Any]:
     log = (
-        build_access_log(ingress.access_log, APP_FROM_METADATA, COMPONENT_FROM_METADATA, "grpc")
+        build_access_log(ingress.access_log, APP_FROM_METADATA, COMPONENT_FROM_METADATA, "grpc", ingress.tracing)
         if ingress.access_log
         else []
     )

@@ -278,7 +278,7 @@ def _connection_manager(
         bind.name,
         external=ExternalClients(bind.trusted_proxies, from_proxies) if bind.published else None,
         grpc=grpc,
-        log=build_access_log(log, service.app, service.component, "grpc" if grpc else "http") if log else [],
+        log=build_access_log(log, service.app, service.component, "grpc" if grpc else "http", tracing) if log else [],
         default_host=service.component,
         tracing=build_tracing_options(tracing, service.app, service.component) if tracing else None,
     )

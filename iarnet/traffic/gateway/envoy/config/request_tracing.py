@@ -38,12 +38,14 @@ class RequestTracing:
         sample_rate: The fraction of new traces to record. A request with a trace context keeps its decision.
         headers: Names and values to send to the collector.
         trusted_certificates: The CA certificates for an HTTPS URL, in PEM format.
+        viewer_url: The URL of a trace, with `{trace_id}`, for the access log.
     """
 
     url: str
     sample_rate: float
     headers: tuple[tuple[str, str], ...] = field(default=(), repr=False)
     trusted_certificates: str = field(default="", repr=False)
+    viewer_url: str = ""
 
 
 def build_tracing_options(tracing: RequestTracing, app: str, component: str) -> dict[str, Any]:

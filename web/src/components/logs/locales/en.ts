@@ -9,6 +9,7 @@ export const en = {
   timestamps: "Show timestamps",
   wrap: "Wrap long lines",
   download: "Download",
+  trace: "Trace",
   follow: "Follow",
   newLines: "Show new lines",
   lines_one: "{{total}} line",

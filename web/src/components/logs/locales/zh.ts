@@ -11,6 +11,7 @@ export const zh: Translation<typeof en> = {
   timestamps: "显示时间戳",
   wrap: "自动换行",
   download: "下载",
+  trace: "调用链",
   follow: "跟随",
   newLines: "显示新日志",
   lines_other: "{{total}} 行",
