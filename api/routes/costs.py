@@ -29,6 +29,7 @@ _ERRORS = error_responses(NotFound)
 _CSV_TYPE = "text/csv"
 _GROUPING_HELP = (
     "`application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. "
+    "`project` adds each project's statement to the report. "
     "`peer` and `lease` cover only work on peers and for peers, with the owner's figures."
 )
 

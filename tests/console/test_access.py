@@ -348,6 +348,8 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     inspect(page, "costs", "tbody tr")
     page.get_by_label("Group by").select_option("project")
     expect(find_row(page, APP)).to_have_count(0)
+    expect(page.get_by_role("table", name="Statement of vision")).to_contain_text("Core-hours")
+    inspect(page, "statements", "h2")
     assert "vision" in download(page, "Export CSV").read_text()
     follow(page, "Advice")
     inspect(page, "advice", f"[role=status]:has-text('{APP}')")

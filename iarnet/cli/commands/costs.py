@@ -2,6 +2,7 @@
 
 import shlex
 import sys
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Literal
@@ -48,7 +49,10 @@ def show_costs(
     until: _UntilOption = None,
     limit: _LimitOption = 100,
 ) -> None:
-    """Show reserved resource-hours and their cost."""
+    """Show reserved resource-hours and their cost.
+
+    With `--by project`, each project also gets its statement for the month.
+    """
     query = {"by": _require_grouping(by), "limit": limit, **_parse_period(month, since, until)}
     session = get_session(ctx)
     report, output = session.client.get("costs", **query), session.output
@@ -66,6 +70,11 @@ def show_costs(
     owner_columns = ("owner's core-hours", "owner's cost", "fetched") if has_owners else ()
     output.print_note(f"Usage {period}.")
     output.print_table((*subjects, *_AMOUNTS.values(), *owner_columns), rows)
+    for row in report["rows"]:
+        if row["charges"]:
+            output.out.print()
+            output.print_text(f"Statement of {_format_subject(row, 'project')} {period}", "bold")
+            output.print_table(("provider", "item", "quantity", "unit price", "amount"), _format_statement(row))
     if report["row_count"] > limit:
         output.print_note(
             f"Showing {limit} of {report['row_count']} rows. `iarnet admin costs export` has all of them."
@@ -197,9 +206,21 @@ def _format_subject(row: schemas.CostRow | schemas.OwnerUsageRecord, name: str) 
 
 
 def _format_amounts(amounts: schemas.CostAmounts) -> list[str]:
+    return [_format_amount(amounts[name]) for name in _AMOUNTS]
+
+
+def _format_amount(text: str) -> str:
     """Show two decimal places, or all six of an amount that would otherwise lose most of its digits."""
-    numbers = (Decimal(amounts[name]) for name in _AMOUNTS)
-    return [f"{number:.6f}" if 0 < number < Decimal("0.1") else f"{number:.2f}" for number in numbers]
+    number = Decimal(text)
+    return f"{number:.6f}" if 0 < number < Decimal("0.1") else f"{number:.2f}"
+
+
+def _format_statement(row: schemas.CostRow) -> Iterator[tuple[str, ...]]:
+    for charge in row["charges"]:
+        quantity, amount = _format_amount(charge["quantity"]), _format_amount(charge["amount"])
+        price = f"{Decimal(repr(charge['unit_price'])):f}"
+        yield charge["provider_id"], _AMOUNTS[charge["item"]], quantity, price, amount
+    yield "total", "", "", "", _format_amount(row["usage"]["cost"])
 
 
 def _format_owner_usage(row: schemas.CostRow) -> list[str]:

@@ -1,11 +1,13 @@
 """Cost reports: usage records summed by application, task, project, provider, peer or peer lease."""
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal
-from typing import Annotated, Self
+from fractions import Fraction
+from typing import Annotated, Literal, Self
 
 from pydantic import Field
 
@@ -37,6 +39,8 @@ PRICE_HINT = (
 )
 
 _Amount = Annotated[Decimal, Field(examples=["12.500000"])]
+_Item = Literal["core_hours", "memory_gib_hours", "gpu_hours"]
+_PRICES: dict[_Item, str] = {"core_hours": "core_price", "memory_gib_hours": "memory_price", "gpu_hours": "gpu_price"}
 
 
 class CostAmounts(Value):
@@ -74,6 +78,16 @@ class CostSubject(Value):
     peer_name: str | None = None
 
 
+class Charge(Value):
+    """A line of a project's statement: `amount` is `quantity` hours times `unit_price`."""
+
+    provider_id: str
+    item: _Item
+    quantity: _Amount
+    unit_price: float
+    amount: _Amount
+
+
 class CostRow(CostSubject):
     """The usage of one subject.
 
@@ -81,11 +95,13 @@ class CostRow(CostSubject):
         usage: What this node has metered.
         owner_usage: For a `borrowed` row, what the owner has metered. Null until its records have been fetched.
         owner_fetched_at: When the newest of those records was fetched.
+        charges: In a report by project, its statement: the cost by provider, item and price.
     """
 
     usage: CostAmounts
     owner_usage: CostAmounts | None = None
     owner_fetched_at: Timestamp | None = None
+    charges: tuple[Charge, ...] = ()
 
 
 class CostReport(Value):
@@ -130,6 +146,7 @@ class _Total:
     owner: Consumption | None = None
     fetched_ms: int = 0
     peer_name: str = ""
+    sums: list[UsageSum] = field(default_factory=list)
 
 
 def resolve_period(start: datetime | None, end: datetime | None, now: datetime) -> Period:
@@ -189,7 +206,7 @@ def _assemble_report(
         start=from_milliseconds(period.start_ms),
         end=from_milliseconds(period.end_ms),
         by=by,
-        rows=[_build_row(key, totals[key]) for key in ranked[:limit]],
+        rows=[_build_row(key, totals[key], by) for key in ranked[:limit]],
         row_count=len(ranked),
         total=CostAmounts.from_consumption(overall),
         unpriced_providers=unpriced,
@@ -203,6 +220,7 @@ def _add_by_key(sums: Iterable[UsageSum]) -> dict[CostKey, _Total]:
         total, consumption = totals.setdefault(each.key, _Total()), each.rate.measure(each.duration_ms)
         if each.fetched_ms is None:
             total.own = total.own.add(consumption)
+            total.sums.append(each)
         else:
             total.owner = total.owner.add(consumption) if total.owner else consumption
             total.fetched_ms = max(total.fetched_ms, each.fetched_ms)
@@ -210,12 +228,32 @@ def _add_by_key(sums: Iterable[UsageSum]) -> dict[CostKey, _Total]:
     return totals
 
 
-def _build_row(key: CostKey, total: _Total) -> CostRow:
+def _build_row(key: CostKey, total: _Total, by: CostGrouping) -> CostRow:
     return CostRow(
         **dict(_describe_subject(key, total.peer_name)),
         usage=CostAmounts.from_consumption(total.own),
         owner_usage=CostAmounts.from_consumption(total.owner) if total.owner else None,
         owner_fetched_at=from_milliseconds(total.fetched_ms) if total.owner else None,
+        charges=_list_charges(total.sums) if by == "project" else (),
+    )
+
+
+def _list_charges(sums: Iterable[UsageSum]) -> tuple[Charge, ...]:
+    hours: dict[tuple[str, _Item, float], Fraction] = defaultdict(Fraction)
+    for each in sums:
+        consumption = each.rate.measure(each.duration_ms)
+        for item, price_field in _PRICES.items():
+            hours[each.provider_id, item, getattr(each.rate, price_field)] += getattr(consumption, item)
+    return tuple(
+        Charge(
+            provider_id=provider_id,
+            item=item,
+            quantity=round_amount(quantity),
+            unit_price=price,
+            amount=round_amount(quantity * Fraction(repr(price))),
+        )
+        for (provider_id, item, price), quantity in sorted(hours.items())
+        if quantity
     )
 
 

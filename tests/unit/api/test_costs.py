@@ -2,7 +2,7 @@
 
 import csv
 from dataclasses import replace
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -56,6 +56,31 @@ async def test_member_sees_only_its_projects(client, metered):
     total = (await client.get("/api/v1/costs?by=provider", headers=ada)).json()["total"]
     assert (total["core_hours"], total["cost"]) == ("3.000000", "0.000000")
     assert (await client.get("/api/v1/costs?project=default", headers=ada)).status_code == 404
+
+
+async def test_monthly_statement_itemizes_each_price(app, client, api_context, tmp_path):
+    clock = ManualClock()
+    clock.now = datetime(2025, 1, 31, 21, tzinfo=UTC)
+    store = await open_store(f"sqlite:///{tmp_path}/store.db", clock)
+    await save_provider(store, clock.now, core_price=0.1, memory_price=0.01)
+    await store.projects.create("lab")
+    await store.apps.create("secret", GIT, project="lab")
+    await reserve(store, "a", 7)
+    await reserve(store, "b", app="secret", resources=Resources(cpu_millis=2000, memory_bytes=4 * GIB))
+    for hours, price in ((1, 0.3), (5, 9)):  # the second change is in February
+        clock.advance(hours * HOUR)
+        await save_provider(store, clock.now, core_price=price, memory_price=0.01)
+    await store.aclose()
+    app.state.context = replace(api_context, clock=clock)
+
+    ada = bearer(await add_user(api_context, "ada", "viewer", "lab"))
+    (row,) = (await client.get("/api/v1/costs?by=project&end=2025-02-01T00:00:00Z", headers=ada)).json()["rows"]
+    assert [tuple(charge.values()) for charge in row["charges"]] == [
+        ("box", "core_hours", "2.000000", 0.1, "0.200000"),
+        ("box", "core_hours", "4.000000", 0.3, "1.200000"),
+        ("box", "memory_gib_hours", "12.000000", 0.01, "0.120000"),
+    ]
+    assert (row["project"], row["usage"]["cost"]) == ("lab", "1.520000")
 
 
 async def test_report_names_providers_without_prices(client, metered):

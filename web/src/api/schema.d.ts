@@ -1867,6 +1867,48 @@ export interface paths {
         patch: operations["updateManagedResource"];
         trace?: never;
     };
+    "/api/v1/resources/{resource}/connection": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a resource's connection details
+         * @description Return the host, port and connection string for each client. The password is masked.
+         */
+        get: operations["getResourceConnection"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{resource}/credentials": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Reveal a resource's password
+         * @description Return the connection details with the password. The request is audited.
+         *
+         *     It needs `app.exec`, which already allows reading the password from the server's environment.
+         */
+        post: operations["revealResourceCredentials"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/alerts": {
         parameters: {
             query?: never;
@@ -6444,6 +6486,7 @@ export interface components {
          * @description The timeout, duration and expiry of a row of the kind `allocation`.
          *
          *     Attributes:
+         *         requester_id: On whose behalf it was requested, if the request says so. It is not verified.
          *         task_type: The requester's description of the work. It does not affect placement.
          *         timeout_s: How long it may wait for capacity, each time that it has to.
          *         duration_s: How long it lasts from its first assignment.
@@ -6454,6 +6497,11 @@ export interface components {
         AllocationTerms: {
             /** Request Id */
             request_id: string;
+            /**
+             * Requester Id
+             * @default
+             */
+            requester_id: string;
             /**
              * Task Type
              * @default
@@ -8536,6 +8584,31 @@ export interface components {
             force_recreate?: boolean;
         };
         /**
+         * Charge
+         * @description A line of a project's statement: `amount` is `quantity` hours times `unit_price`.
+         */
+        Charge: {
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * Item
+             * @enum {string}
+             */
+            item: "core_hours" | "memory_gib_hours" | "gpu_hours";
+            /**
+             * Quantity
+             * @example 12.500000
+             */
+            quantity: string;
+            /** Unit Price */
+            unit_price: number;
+            /**
+             * Amount
+             * @example 12.500000
+             */
+            amount: string;
+        };
+        /**
          * CircuitBreaker
          * @description The limits beyond which the gateway refuses calls.
          *
@@ -10106,7 +10179,7 @@ export interface components {
              * Phase
              * @enum {string}
              */
-            phase: "waiting" | "building" | "pulling" | "starting" | "healthy" | "completed" | "kept" | "failed" | "removing" | "removed" | "rolled-back";
+            phase: "waiting" | "building" | "pulling" | "starting" | "healthy" | "completed" | "kept" | "failed" | "cancelled" | "removing" | "removed" | "rolled-back";
             /**
              * Detail
              * @default
@@ -10386,6 +10459,34 @@ export interface components {
              * @default
              */
             hint: string;
+        };
+        /**
+         * ConnectionDetails
+         * @description The address of a resource for one client, and the variables of its type with that address.
+         *
+         *     Attributes:
+         *         url: The connection string, if one of the variables is a URL.
+         */
+        ConnectionDetails: {
+            /**
+             * Host
+             * @example 127.0.0.1
+             */
+            host: string;
+            /**
+             * Port
+             * @example 15432
+             */
+            port: number;
+            /**
+             * Url
+             * @example postgresql://app:********@127.0.0.1:15432/app
+             */
+            url: string;
+            /** Variables */
+            variables: {
+                [key: string]: string;
+            };
         };
         /**
          * ConnectionTest
@@ -10702,6 +10803,7 @@ export interface components {
          *         usage: What this node has metered.
          *         owner_usage: For a `borrowed` row, what the owner has metered. Null until its records have been fetched.
          *         owner_fetched_at: When the newest of those records was fetched.
+         *         charges: In a report by project, its statement: the cost by provider, item and price.
          */
         CostRow: {
             /** Project */
@@ -10724,6 +10826,11 @@ export interface components {
             owner_usage: components["schemas"]["CostAmounts"] | null;
             /** Owner Fetched At */
             owner_fetched_at: string | null;
+            /**
+             * Charges
+             * @default []
+             */
+            charges: components["schemas"]["Charge"][];
         };
         /**
          * CountedGpus
@@ -10912,6 +11019,7 @@ export interface components {
         CreateGroupBody: {
             /**
              * Name
+             * @description A name, or a title from which it is derived: `GPU Lab` becomes `gpu-lab`.
              * @example lab
              */
             name: string;
@@ -10944,7 +11052,8 @@ export interface components {
             providers?: string[];
             /**
              * Name
-             * @example web
+             * @description A name, or a title from which it is derived: `GPU Lab` becomes `gpu-lab`.
+             * @example lab
              */
             name: string;
         };
@@ -14291,7 +14400,7 @@ export interface components {
         };
         /**
          * LogEntry
-         * @description A log line with its component and instance.
+         * @description A log line with its component and instance. `trace_url` opens the trace that it names in the viewer.
          */
         LogEntry: {
             /** Component */
@@ -14307,6 +14416,8 @@ export interface components {
             stream: string;
             /** Text */
             text: string;
+            /** Trace Url */
+            trace_url: string | null;
         };
         /**
          * LogProblem
@@ -18210,6 +18321,7 @@ export interface components {
          * @description Capacity that is held without an instance.
          *
          *     Attributes:
+         *         created_by: The authenticated caller, whereas `requester_id` is what the request says.
          *         node_id: The ID of the node that holds it or last held it. Empty while it waits, or if the ID is not known.
          *         message: Why it waits, or what currently hinders it.
          *         error: Why no capacity was found.
@@ -18229,6 +18341,8 @@ export interface components {
             request_id: string;
             /** Requester Id */
             requester_id: string;
+            /** Created By */
+            created_by: string;
             /** Name */
             name: string | null;
             /** Task Type */
@@ -18382,6 +18496,38 @@ export interface components {
             bindings: components["schemas"]["BindingStatus"][];
         };
         /**
+         * ResourceConnection
+         * @description The ways to connect to a resource that IARNet runs. For any other resource, all fields are empty.
+         *
+         *     Attributes:
+         *         apps: By the name of a bound application, once it has an address.
+         *         local: For a client on the caller's machine, while `forward_command` runs. Null if there is no such command.
+         *         password: Set only if it was revealed. Otherwise, it is masked in the other fields too.
+         *         shell: The command to execute in the component `server` to get the database's own client.
+         */
+        ResourceConnection: {
+            /**
+             * Apps
+             * @default {}
+             */
+            apps: {
+                [key: string]: components["schemas"]["ConnectionDetails"];
+            };
+            local: components["schemas"]["ConnectionDetails"] | null;
+            /**
+             * Forward Command
+             * @default []
+             */
+            forward_command: string[];
+            /** Password */
+            password: string | null;
+            /**
+             * Shell
+             * @default []
+             */
+            shell: string[];
+        };
+        /**
          * ResourceForm
          * @description A Docker engine, a Kubernetes cluster, or an existing machine that is reached over SSH (`vm`) to register.
          *
@@ -18473,6 +18619,8 @@ export interface components {
          * @description A request for capacity.
          *
          *     Attributes:
+         *         request_id: Repeating a request with the same ID returns the same allocation. Defaults to the idempotency key.
+         *         requester_id: On whose behalf the caller asks, for listings. It grants nothing. Defaults to the caller.
          *         task_type: Describes the work, for listings.
          *         priority: As for tasks. The names stand for -100, 0, 100 and 200.
          *         preemptible: Whether a higher priority may take its capacity, which stops the work in it.
@@ -18480,6 +18628,10 @@ export interface components {
          *         duration_secs: How long the capacity is held, unless the allocation is renewed or released.
          */
         ResourceRequest: {
+            /** Request Id */
+            request_id?: string | null;
+            /** Requester Id */
+            requester_id?: string | null;
             /** Name */
             name?: string | null;
             /**
@@ -18500,7 +18652,7 @@ export interface components {
              * Priority
              * @default 0
              */
-            priority?: number | ("low" | "normal" | "high" | "critical");
+            priority?: number | ("low" | "normal" | "high" | "critical" | "Low" | "Normal" | "High" | "Critical");
             /**
              * Preemptible
              * @default true
@@ -26796,6 +26948,52 @@ export interface operations {
             default: components["responses"]["Problem"];
         };
     };
+    getResourceConnection: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceConnection"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    revealResourceCredentials: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceConnection"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
     listAlerts: {
         parameters: {
             query?: {
@@ -31492,7 +31690,7 @@ export interface operations {
     getCostReport: {
         parameters: {
             query?: {
-                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
+                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
                 by?: "application" | "task" | "project" | "provider" | "peer" | "lease";
                 /** @description The most rows to return. */
                 limit?: number;
@@ -31524,7 +31722,7 @@ export interface operations {
     exportCostReport: {
         parameters: {
             query?: {
-                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
+                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
                 by?: "application" | "task" | "project" | "provider" | "peer" | "lease";
                 /** @description Defaults to the start of the month (UTC) in which the period ends. */
                 start?: string;

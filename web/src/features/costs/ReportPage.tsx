@@ -36,6 +36,7 @@ import {
 } from "./CostParts";
 import { useT } from "./locales";
 import { toPeriod } from "./periods";
+import { Statement } from "./Statement";
 
 type Report = Schemas["CostReport"];
 
@@ -73,7 +74,7 @@ export default function ReportPage() {
           <Select value={by} onChange={(event) => setGrouping(event.target.value)}>
             {GROUPINGS.map((each) => (
               <option key={each} value={each}>
-                {t(`groupings.${each}`)}
+                {t(each === "project" ? "statement.option" : `groupings.${each}`)}
               </option>
             ))}
           </Select>
@@ -137,6 +138,7 @@ function ReportDetails({ report }: { report: Report }) {
           </p>
         )}
       </Card>
+      {rows.map((row) => row.charges.length > 0 && <Statement key={row.project} report={report} row={row} />)}
     </>
   );
 }

@@ -36,6 +36,15 @@ export const en = {
     unpriced: "Usage without prices on {{names}}",
     excludesLent: "Without what is lent to peers",
   },
+  statement: {
+    option: "Project (statements)",
+    title: "Statement of {{project}}",
+    item: "Item",
+    quantity: "Quantity",
+    unitPrice: "Unit price",
+    amount: "Amount",
+    total: "Total",
+  },
   groupings: {
     application: "Application",
     task: "Application and task",

@@ -39,6 +39,15 @@ export const zh: Translation<typeof en> = {
     unpriced: "{{names}} 上的部分用量没有价格",
     excludesLent: "不含借给对等节点的部分",
   },
+  statement: {
+    option: "项目（账单）",
+    title: "{{project}} 的账单",
+    item: "计费项",
+    quantity: "用量",
+    unitPrice: "单价",
+    amount: "金额",
+    total: "合计",
+  },
   groupings: {
     application: "应用",
     task: "应用和任务",
