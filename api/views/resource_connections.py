@@ -59,7 +59,7 @@ def _build_forward_command(context: ApiContext, name: str, provider_id: str, por
     try:
         provider = context.providers.get(provider_id)
         if provider.info.capabilities.port_forwarding:
-            return ("iarnet", "port-forward", name, RESOURCE_COMPONENT, ports)
+            return ("iarnet", "apps", "port-forward", "-a", name, RESOURCE_COMPONENT, ports)
         service, namespace, _ = (
             require_native_services(provider).get_service_host(name, RESOURCE_COMPONENT).split(".")
         )

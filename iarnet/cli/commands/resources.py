@@ -228,7 +228,7 @@ def _print_connection(session: CliSession, name: str, connection: schemas.Resour
         for variable, value in details["variables"].items():
             output.print_text(f"  {variable}={value}")
     if local and not connection["apps"]:
-        output.print_note(f"Connect an application with `iarnet resources bind {name} APP`.")
+        output.print_note(f"Connect an application with `iarnet resources bind -a APP {name}`.")
     if connection["shell"]:
         output.print_note(f"Open its shell with `iarnet resources connect {name}`.")
     if clients and not connection["password"]:

@@ -85,7 +85,7 @@ def test_failure_is_shown_at_once_and_cancels_builds(
         ("built", "  built: {build: ., dockerfile: Dockerfile, kind: worker, health: none}\n"),
         Dockerfile=f"FROM {IMAGE}\nRUN sleep 7654 || echo {uuid4()}\nCMD sleep 1000000\n",
     )
-    running.ok("import", source.url, "--name", "early")
+    running.ok("apps", "import", source.url, "--name", "early")
     accepted = running.api("POST", "/api/v1/apps/early/deploy", {})
     until(find_build_steps, "the build runs")
     touch("slow", "/tmp/index.html")

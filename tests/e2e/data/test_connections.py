@@ -73,12 +73,12 @@ def test_shown_connection_strings_work(running: NodeProcess, repositories: Path)
     source = application(repositories / "dialer", worker("web", stop_grace_period="0s"))
     running.ok("deploy", source.url, "--name", "dialer")
     running.ok("resources", "create", "postgres", "dialed", "--set", "user=ada", "--set", "database=sales")
-    running.ok("resources", "bind", "dialed", "dialer", "--prefix", "DB_")
+    running.ok("resources", "bind", "-a", "dialer", "dialed", "--prefix", "DB_")
     dialog = (b"sales=#", b"nonsense;\n"), (b"ERROR", SQL.encode()), (b"4242", b"\\q\n")
     assert run_on_terminal(running, "dialed", *dialog) == 0
 
     connection = running.ok("--json", "resources", "show", "dialed", "--reveal").json["connection"]
-    url = running.ok("exec", "dialer", "web", "--", "sh", "-c", "echo $DB_DATABASE_URL").out.strip()
+    url = running.ok("exec", "-a", "dialer", "web", "--", "sh", "-c", "echo $DB_DATABASE_URL").out.strip()
     assert connection["apps"]["dialer"]["url"] == url
     command = [IARNET, *connection["forward_command"][1:]]
     with subprocess.Popen(command, env=running.environment, stdout=subprocess.PIPE) as forwarder:
@@ -94,5 +94,5 @@ def test_shown_connection_strings_work(running: NodeProcess, repositories: Path)
     audit = running.api("GET", "/api/v1/audit").text
     assert "/credentials" in audit
     assert password not in shown + audit + running.log.read_text() + str(connection["shell"])
-    running.ok("delete", "dialer", "--yes")
+    running.ok("apps", "rm", "dialer", "--yes")
     running.ok("resources", "rm", "dialed", "--yes", "--delete-data")

@@ -121,7 +121,7 @@ def test_one_trace_spans_two_components(node: NodeProcess, repositories: Path, c
     ]
     (line,) = read_log(node, app, "--search", trace)
     assert line.endswith(f"  https://traces.example.org/trace/{trace}")
-    node.ok("delete", app, "--yes")
+    node.ok("apps", "rm", app, "--yes")
 
 
 def test_availability_counts_requests_absence_and_downtime(node: NodeProcess, repositories: Path) -> None:

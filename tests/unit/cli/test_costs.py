@@ -29,7 +29,7 @@ def test_shows_resource_hours_without_prices(node, call):
     assert rows == [["default", "shop", "1.50", *["0.00"] * 4], ["total", "1.50", *["0.00"] * 4]]
     assert "without prices on box" in shown.stderr
     assert "--attribute core_price" in shown.stderr
-    *_, title, _, charge, total = call("costs", "--by", "project", "--month", "2020-01").stdout.splitlines()
+    *_, title, _, charge, total = call("admin", "costs", "--by", "project", "--month", "2020-01").stdout.splitlines()
     assert title == "Statement of default from 2020-01-01 00:00:00 to 2020-02-01 00:00:00 UTC"
     assert (charge.split(), total.split()) == (["box", "core-hours", "1.50", "0.0", "0.00"], ["total", "0.00"])
     period = ("--since", "2020-01-01", "--until", "2020-02-01T00:30")
