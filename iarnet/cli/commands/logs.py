@@ -72,7 +72,7 @@ def _print_lines(
             color = colors.setdefault(line["instance"], _COLORS[len(colors) % len(_COLORS)])
             time = f"{_format_time(line['time'])} " if timestamps and line["time"] else ""
             source = f"{_format_source(app, line)} | "
-            trace = replace_control_characters(f"  {url}") if (url := line.get("trace_url")) else ""
+            trace = replace_control_characters(f"  {url}") if (url := line["trace_url"]) else ""
             session.output.out.print(
                 Text.assemble(
                     (time, "dim"), (source, color), replace_control_characters(line["text"]), (trace, "dim")

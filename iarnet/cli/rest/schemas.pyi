@@ -68,6 +68,7 @@ class AlertView(TypedDict):
 @final
 class AllocationTerms(TypedDict):
     request_id: str
+    requester_id: NotRequired[str]
     task_type: NotRequired[str]
     timeout_s: float
     duration_s: float
@@ -570,6 +571,15 @@ class ChangeBody(TypedDict):
 
 
 @final
+class Charge(TypedDict):
+    provider_id: str
+    item: Literal['core_hours', 'memory_gib_hours', 'gpu_hours']
+    quantity: str
+    unit_price: float
+    amount: str
+
+
+@final
 class CircuitBreaker(TypedDict):
     max_requests: NotRequired[int]
     failures: NotRequired[int]
@@ -881,6 +891,7 @@ class ComponentProgress(TypedDict):
         'completed',
         'kept',
         'failed',
+        'cancelled',
         'removing',
         'removed',
         'rolled-back',
@@ -899,6 +910,14 @@ class ConnectionCheck(TypedDict):
     code: NotRequired[str]
     where: NotRequired[str]
     hint: NotRequired[str]
+
+
+@final
+class ConnectionDetails(TypedDict):
+    host: str
+    port: int
+    url: str
+    variables: dict[str, str]
 
 
 @final
@@ -940,6 +959,7 @@ class CostRow(TypedDict):
     usage: CostAmounts
     owner_usage: NotRequired[CostAmounts | None]
     owner_fetched_at: NotRequired[str | None]
+    charges: NotRequired[list[Charge]]
 
 
 @final
@@ -1645,6 +1665,7 @@ class LogEntry(TypedDict):
     time: NotRequired[str | None]
     stream: str
     text: str
+    trace_url: NotRequired[str | None]
 
 
 @final
@@ -2479,6 +2500,15 @@ class ResourceAmount(TypedDict):
 @final
 class ResourceBindingList(TypedDict):
     bindings: list[BindingStatus]
+
+
+@final
+class ResourceConnection(TypedDict):
+    apps: NotRequired[dict[str, ConnectionDetails]]
+    local: NotRequired[ConnectionDetails | None]
+    forward_command: NotRequired[list[str]]
+    password: NotRequired[str | None]
+    shell: NotRequired[list[str]]
 
 
 @final
@@ -4965,6 +4995,7 @@ class ResourceAllocation(TypedDict):
     project: str
     request_id: str
     requester_id: str
+    created_by: str
     name: str | None
     task_type: str
     priority: int
@@ -5008,10 +5039,12 @@ class ResourceBinding(TypedDict):
 
 @final
 class ResourceRequest(TypedDict):
+    request_id: NotRequired[str | None]
+    requester_id: NotRequired[str | None]
     name: NotRequired[str | None]
     required_resources: NotRequired[ResourceRequirements]
     task_type: NotRequired[str]
-    priority: NotRequired[int | Literal['low', 'normal', 'high', 'critical']]
+    priority: NotRequired[int | Literal['low', 'normal', 'high', 'critical', 'Low', 'Normal', 'High', 'Critical']]
     preemptible: NotRequired[bool]
     timeout_secs: NotRequired[float]
     duration_secs: NotRequired[float]
