@@ -37,7 +37,7 @@ class Machine:
         self, data_dir: str | Path, *words: str, repository: str | Path = "repository", **environ: str
     ) -> Result:
         location = str(repository) if "://" in str(repository) else str(self.root / repository)
-        arguments = ["--json", "node", words[0], location, "--key-file", str(self.root / "key"), *words[1:]]
+        arguments = ["--json", "node", "backup", words[0], location, "--key-file", str(self.root / "key"), *words[1:]]
         base = {"HOME": str(self.root), "IARNET_DATA_DIR": str(self.root / data_dir), "IARNET_NODE_NAME": "one"}
         return CliRunner().invoke(program, arguments, env=base | environ, catch_exceptions=False)
 
@@ -77,8 +77,8 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Machine:
     machine = Machine(tmp_path_factory.mktemp("machine"))
     asyncio.run(create_node(machine.root / "old"))
     (machine.root / "key").write_text("correct horse\n")
-    assert read_error(machine.call("old", "backup")) == "NotFound", "a disk that is not mounted has no repository"
-    done = machine.call("old", "backup", "--init")
+    assert read_error(machine.call("old", "create")) == "NotFound", "a disk that is not mounted has no repository"
+    done = machine.call("old", "create", "--init")
     assert done.exit_code == 0, done.output
     return machine
 
@@ -104,20 +104,20 @@ def test_restore_overwrites_nothing_and_leaves_nothing_after_a_failure(machine: 
 
 
 def test_backup_needs_the_right_key_and_another_place(machine: Machine, tmp_path: Path) -> None:
-    assert read_error(machine.call("old", "backup", "--init", repository="old/inside")) == "InvalidInput"
-    assert read_error(machine.call(tmp_path, "backup")) == "NotFound"
+    assert read_error(machine.call("old", "create", "--init", repository="old/inside")) == "InvalidInput"
+    assert read_error(machine.call(tmp_path, "create")) == "NotFound"
     (tmp_path / "other.key").touch(mode=0o600)
     (tmp_path / "other.key").write_text("A" * 43 + "=")
-    failed = machine.call("old", "backup", IARNET_SECRETS__KEY_FILE=str(tmp_path / "other.key"))
+    failed = machine.call("old", "create", IARNET_SECRETS__KEY_FILE=str(tmp_path / "other.key"))
     assert read_error(failed) == "InvalidConfig"
 
 
 def test_retention_spares_other_nodes(machine: Machine, tmp_path: Path) -> None:
     call = partial(machine.call, repository=copytree(machine.root / "repository", tmp_path / "repository"))
-    other = json.loads(call("old", "backup", IARNET_NODE_NAME="two").stdout)["backup"]
-    newest = json.loads(call("old", "backup", "--keep", "1").stdout)
+    other = json.loads(call("old", "create", IARNET_NODE_NAME="two").stdout)["backup"]
+    newest = json.loads(call("old", "create", "--keep", "1").stdout)
     assert len(newest["deleted"]) == 1
-    assert json.loads(call("old", "backups").stdout)["backups"] == [newest["backup"], other]
+    assert json.loads(call("old", "ls").stdout)["backups"] == [newest["backup"], other]
     assert "several nodes" in call(tmp_path / "new", "restore").stderr
 
 
@@ -129,14 +129,14 @@ def test_postgresql_is_filled_once_and_then_kept(machine: Machine, tmp_path: Pat
             assert json.loads(done.stdout)["is_store_restored"] == is_store_restored, done.output
             asyncio.run(require_restored(tmp_path / name, url))
         call = partial(machine.call, repository=tmp_path / "repository")
-        assert call(tmp_path / "first", "backup", "--init", IARNET_DATABASE_URL=url).exit_code == 0
+        assert call(tmp_path / "first", "create", "--init", IARNET_DATABASE_URL=url).exit_code == 0
 
 
 def test_bucket(machine: Machine, tmp_path: Path) -> None:
     with run_s3_server(tmp_path / "s3") as url:
         call = partial(machine.call, repository=f"{url}/nodes/one", AWS_ACCESS_KEY_ID=ACCESS_KEY)
-        assert read_error(call("old", "backup", AWS_SECRET_ACCESS_KEY="")) == "InvalidInput"
-        for data_dir, *words in (("old", "backup", "--init"), (str(tmp_path / "new"), "restore")):
+        assert read_error(call("old", "create", AWS_SECRET_ACCESS_KEY="")) == "InvalidInput"
+        for data_dir, *words in (("old", "create", "--init"), (str(tmp_path / "new"), "restore")):
             done = call(data_dir, *words, AWS_SECRET_ACCESS_KEY=SECRET_KEY)
             assert done.exit_code == 0, done.output
     asyncio.run(require_restored(tmp_path / "new"))
