@@ -103,10 +103,11 @@ def deploy_small_applications(node: NodeProcess, repositories: Path, base_url: s
 
 
 def add_database_and_rollout(node: NodeProcess) -> None:
-    """Bind a store that has a backup to the handbook, and leave a rollout of the handbook open."""
+    """Bind a store to the handbook, back up all data, and leave a rollout of the handbook open."""
     run_command(node, "resources", "create", "redis", "sessions")
     run_command(node, "resources", "bind", "-a", "handbook", "sessions")
     run_command(node, "backups", "create", "sessions")
+    run_command(node, "backups", "create", "shop")
     run_command(node, "deploy", "handbook", "--set", "web.rollout.strategy=blue-green", "--set", "web.env.THEME=dark")
 
 

@@ -251,7 +251,7 @@ def test_bulk_actions_report_each_result(node: NodeProcess, page: Page, tmp_path
     run_on_all("Run", "1 succeeded, 1 failed, 0 skipped")
     expect(dialog.get_by_role("listitem").filter(has_text="batch-broken").get_by_role("alert")).to_be_visible()
     page.keyboard.press("Escape")
-    expect(page.get_by_role("group", name="Error", exact=True)).to_contain_text("1")
+    expect(page.get_by_role("group", name="Failed or degraded", exact=True)).to_contain_text("1")
     take_screenshots("apps", "/ui/apps", wait_for_content)
     click(page, "Running")
     expect(page).to_have_url(re.compile("status=running"))

@@ -61,7 +61,7 @@ export function StatTile({
   return (
     <Card role="group" aria-label={label} className={cn("flex flex-col gap-1 p-4", className)} {...props}>
       <div className="flex h-6 items-center justify-between gap-2">
-        <span className="truncate text-[13px] font-medium text-muted">{label}</span>
+        <span className="min-w-0 text-[13px] leading-4 font-medium text-muted">{label}</span>
         {Icon && (
           <span className={cn("grid size-6 shrink-0 place-items-center rounded-md", TONE_CLASSES[tone])}>
             <Icon className="size-3.5" />

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "react";
-import { useLocation, useNavigation, useNavigationType } from "react-router";
+import { useLocation, useMatch, useNavigation, useNavigationType } from "react-router";
 import { Toaster } from "sonner";
 import { caller } from "@/api/caller";
 import { token } from "@/api/token";
@@ -26,6 +26,8 @@ function SignedInLayout() {
   const [isPaletteOpen, setPaletteOpen] = useState(false);
   const isLoading = useNavigation().state === "loading";
   const main = usePageFocus();
+  // An application has its own tabs, and a phone has no room for both.
+  const isApplication = useMatch("/apps/:app/*") !== null;
   return (
     <div className="flex min-h-dvh flex-col lg:pl-56">
       <header className="sticky top-0 z-30">
@@ -43,7 +45,7 @@ function SignedInLayout() {
         <ConnectionBanner />
         {isLoading && <div className="fixed inset-x-0 top-0 h-0.5 animate-pulse bg-primary" />}
       </header>
-      <SectionPages className="flex-wrap border-b bg-surface px-2 py-1 lg:hidden" />
+      {!isApplication && <SectionPages className="flex-wrap border-b bg-surface px-2 py-1 lg:hidden" />}
       <main
         ref={main}
         tabIndex={-1}

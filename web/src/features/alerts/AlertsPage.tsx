@@ -8,6 +8,7 @@ import {
   CardHeader,
   EmptyState,
   IconButton,
+  InlineCode,
   Page,
   ProjectBadge,
   QueryState,
@@ -93,7 +94,9 @@ function AlertRow({ alert, onSilence }: { alert: Alert; onSilence: () => void })
       </Td>
       <Td className="text-[13px] wrap-anywhere">
         {alert.summary}
-        <p className="text-xs text-muted">{alert.state === "resolved" ? alert.resolution : alert.description}</p>
+        <p className="text-xs text-muted">
+          <InlineCode text={alert.state === "resolved" ? alert.resolution : alert.description} />
+        </p>
       </Td>
       <Td className="text-[13px] text-muted">
         <RelativeTime time={alert.resolved_at ?? alert.started_at} />

@@ -56,7 +56,7 @@ export function AutoscalingCard({ app }: { app: App }) {
   }
   const add = candidates.length > 0 && (
     <Can action="app.operate">
-      <Button size="sm" onClick={() => setDialog({})}>
+      <Button onClick={() => setDialog({})}>
         <Plus />
         {t("autoscaling.add")}
       </Button>

@@ -1,5 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
-import { HardDrive, Trash2 } from "lucide-react";
+import { Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
 import { Can } from "@/access";
@@ -41,7 +41,7 @@ export function VolumesCard({ app }: { app?: string }) {
         {({ volumes }) =>
           volumes.length === 0 ? (
             <EmptyState
-              icon={HardDrive}
+              className="py-5"
               title={t("volumes.empty")}
               action={
                 app ? (

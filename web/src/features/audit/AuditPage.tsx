@@ -194,7 +194,7 @@ function RecordTable({ records, onOpen }: { records: readonly AuditRecord[]; onO
                 {formatDateTime(record.time, language)}
               </button>
             </Td>
-            <Td className="font-medium wrap-anywhere">{record.actor}</Td>
+            <Td className="font-medium wrap-anywhere sm:min-w-32">{record.actor}</Td>
             <Td className="font-mono text-xs">{record.action}</Td>
             <Td className="wrap-anywhere">
               <span className="text-muted">{record.target_kind}</span> {record.target}

@@ -1,5 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
-import { CalendarClock, Pencil, Plus } from "lucide-react";
+import { Pencil, Plus } from "lucide-react";
 import { useState } from "react";
 import { Can } from "@/access";
 import {
@@ -60,7 +60,7 @@ export function SchedulesCard({ app }: { app?: string }) {
               </tbody>
             </Table>
           ) : (
-            <EmptyState icon={CalendarClock} title={t("schedules.empty")} />
+            <EmptyState className="py-5" title={t("schedules.empty")} />
           )
         }
       </QueryState>

@@ -21,7 +21,7 @@ function Code({ app }: { app: string }) {
   const drafts = useDrafts();
   const query = useQuery(branchQuery(app));
   return (
-    <div className="flex h-[calc(100dvh-11.75rem)] min-h-152 flex-col gap-3">
+    <div className="flex h-[calc(100dvh-11.75rem)] min-h-152 lg:min-h-128 flex-col gap-3">
       <QueryState query={query}>
         {(branch) =>
           !branch.latest ? (

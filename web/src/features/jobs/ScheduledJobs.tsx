@@ -41,7 +41,7 @@ export function ScheduledJobs({ app }: { app?: string }) {
         <CardHeader
           title={t("title")}
           description={t("description")}
-          actions={<CopyCliCommand args={["tasks", "jobs"]} />}
+          actions={<CopyCliCommand args={["tasks", "jobs", "ls", app ?? "--all-apps"]} />}
         />
         <QueryState query={query}>
           {(jobs) =>

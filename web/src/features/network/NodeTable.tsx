@@ -1,5 +1,4 @@
 import { Badge, InlineCode, RelativeTime, StatusBadge, Table, Td, Th } from "@/components";
-import { formatBytes, formatCores } from "@/lib/format";
 import { formatAmount, sumAmount } from "../providers/summary";
 import { useT } from "./locales";
 import { formatLatency, type NetworkNode } from "./nodes";
@@ -67,11 +66,8 @@ export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (nod
   );
 }
 
-function describeCapacity({ peer, providers }: NetworkNode): string {
-  if (peer) {
-    const { cpu_millis, memory_bytes } = peer.info.resources;
-    return cpu_millis ? `${formatCores(cpu_millis / 1000)} · ${formatBytes(memory_bytes)}` : "—";
-  }
+/** Describe what this node can use of a node, as the page of the providers does. */
+function describeCapacity({ providers }: NetworkNode): string {
   const [cpu, memory] = [sumAmount(providers, "cpu").total, sumAmount(providers, "memory").total];
   return cpu ? `${formatAmount("cpu", cpu)} · ${formatAmount("memory", memory)}` : "—";
 }

@@ -15,7 +15,7 @@ const FORMATS: Record<ResourceName, (amount: number) => string> = {
   gpu_millis: (millis) => formatNumber(millis / 1000, 2),
 };
 
-/** Show how much of the active providers' capacity is reserved. */
+/** Show the used and reserved share of each resource, summed over the active providers. */
 export function CapacityCard() {
   const t = useT();
   const query = useQuery(providersQuery);
@@ -54,12 +54,12 @@ function Gauge({ providers, resource }: { providers: Schemas["ProviderState"][];
     <div className="flex min-w-0 flex-col gap-2">
       <div className="flex items-baseline justify-between gap-2">
         <span className="text-[13px] font-medium text-muted">{label}</span>
-        <span className="text-lg font-semibold tabular-nums">{formatPercent(reserved / total)}</span>
+        <span className="text-lg font-semibold tabular-nums">{formatPercent(used / total)}</span>
       </div>
-      <Meter label={label} value={reserved} max={total} />
+      <Meter label={label} value={used} max={total} />
       <div className="text-xs leading-5 text-muted tabular-nums">
-        <p>{t("capacity.reserved", { reserved: format(reserved), total: format(total) })}</p>
-        <p>{t("capacity.used", { used: format(used) })}</p>
+        <p>{t("capacity.used", { used: format(used), total: format(total) })}</p>
+        {reserved > 0 && <p>{t("capacity.reserved", { reserved: format(reserved) })}</p>}
       </div>
     </div>
   );

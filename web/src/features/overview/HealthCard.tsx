@@ -1,16 +1,18 @@
 import { useQuery } from "@tanstack/react-query";
-import { Boxes, CircleCheck, Network, Server } from "lucide-react";
+import { Boxes, CircleCheck, Database, Network, Server } from "lucide-react";
 import { Link } from "react-router";
+import { useCan } from "@/access";
 import { useConnection } from "@/api/live";
 import { Alert, Card, CardHeader, EmptyState, ErrorState, InlineCode, LoadingState, StatusBadge } from "@/components";
+import { resourcesQuery } from "@/features/resources/queries";
 import { useT } from "./locales";
 import { appsQuery, dependenciesQuery, peersQuery, providersQuery } from "./queries";
 import { type Issue, listIssues } from "./summary";
 
-const ICONS = { app: Boxes, provider: Server, peer: Network };
+const ICONS = { app: Boxes, resource: Database, provider: Server, peer: Network };
 const MAX_ISSUES = 5;
 
-/** Show what needs attention now: the node's dependencies, members, providers and applications. */
+/** Show what needs attention now: the node's dependencies, members, providers, resources and applications. */
 export function HealthCard() {
   const t = useT();
   const link = (
@@ -31,14 +33,16 @@ function Findings() {
   const apps = useQuery(appsQuery);
   const providers = useQuery(providersQuery);
   const peers = useQuery(peersQuery);
+  const resources = useQuery({ ...resourcesQuery, enabled: useCan()("resource.read") });
   const dependencies = useQuery(dependenciesQuery);
-  const failed = [apps, providers, peers, dependencies].find((query) => query.isError);
+  const failed = [apps, providers, peers, resources, dependencies].find((query) => query.isError);
   // Unlike the other cards, this one never shows old data: it would claim that everything works.
   if (useConnection() === "disconnected")
     return <EmptyState title={t("health.unknown")} description={t("health.unknownHint")} className="flex-1" />;
   if (failed) return <ErrorState error={failed.error} onRetry={failed.refetch} className="m-4" />;
-  if (!apps.data || !providers.data || peers.isLoading || dependencies.isPending) return <LoadingState />;
-  const issues = listIssues(peers.data ?? [], providers.data, apps.data.apps);
+  if (!apps.data || !providers.data || peers.isLoading || resources.isLoading || dependencies.isPending)
+    return <LoadingState />;
+  const issues = listIssues(peers.data ?? [], providers.data, resources.data ?? [], apps.data.apps);
   const hidden = issues.slice(MAX_ISSUES).length + apps.data.total - apps.data.apps.length;
   if (dependencies.data && issues.length === 0) {
     return (

@@ -43,14 +43,14 @@ export default function OverviewPage() {
         </Card>
       )}
       <Tiles />
-      <OpenRolloutsCard />
-      <HostCard />
       <div className="grid gap-4 xl:grid-cols-5 xl:*:odd:col-span-3 xl:*:even:col-span-2">
         <CapacityCard />
         <HealthCard />
         {!isEmpty && <DeploymentsCard />}
         {!isEmpty && <FailuresCard />}
       </div>
+      <OpenRolloutsCard />
+      <HostCard />
       <RecentTasksCard />
       <UsageCard />
     </Page>

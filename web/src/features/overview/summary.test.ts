@@ -30,7 +30,7 @@ test("the providers of one machine count once", () => {
 
 test("nodes that left or never joined are not missed", () => {
   expect(countNodes(PEERS)).toEqual({ total: 3, alive: 2 });
-  expect(listIssues(PEERS, PROVIDERS, []).map(({ name, reason }) => [name, reason])).toEqual([
+  expect(listIssues(PEERS, PROVIDERS, [], []).map(({ name, reason }) => [name, reason])).toEqual([
     ["b", ""],
     ["gone", "Timed out."],
   ]);
@@ -38,4 +38,9 @@ test("nodes that left or never joined are not missed", () => {
 
 test("usage never exceeds the share that applications may use", () => {
   expect(sumCapacity([provider("small", "active", 0.25)], "cpu_millis")).toMatchObject({ total: 250, used: 250 });
+});
+
+test("a database that is down needs attention, and a stopped one does not", () => {
+  const resources = (["ready", "unhealthy", "stopped"] as const).map((status) => ({ id: status, status, message: "" }));
+  expect(listIssues([], [], resources, []).map(({ to }) => to)).toEqual(["/resources/unhealthy"]);
 });

@@ -1,15 +1,16 @@
 import type { Schemas } from "@/api/client";
 
 type Provider = Schemas["ProviderState"];
+type Resource = Schemas["ManagedResourceView"];
 type Peer = Schemas["Peer"];
 
 export type ResourceName = keyof Schemas["Resources"];
 
 /** Something that needs an operator. `reason` is the node's explanation, if it has one. */
 export interface Issue {
-  kind: "app" | "provider" | "peer";
+  kind: "app" | "resource" | "provider" | "peer";
   name: string;
-  status: Schemas["AppView"]["status"] | Provider["status"] | Peer["status"];
+  status: Schemas["AppView"]["status"] | Provider["status"] | Peer["status"] | Resource["status"];
   reason: string;
   to: string;
 }
@@ -43,10 +44,11 @@ export function countNodes(peers: readonly Peer[]) {
   return { total: members.length + 1, alive: members.filter((peer) => peer.status === "alive").length + 1 };
 }
 
-/** List the failing members, providers and applications. Causes come before their likely effects. */
+/** List the failing members, providers, resources and applications. Causes come before their likely effects. */
 export function listIssues(
   peers: readonly Peer[],
   providers: readonly Provider[],
+  resources: readonly Pick<Resource, "id" | "status" | "message">[],
   apps: readonly Schemas["AppView"][],
 ): Issue[] {
   return [
@@ -70,6 +72,17 @@ export function listIssues(
           status,
           reason: health.problem,
           to: `/providers?provider=${info.id}`,
+        }),
+      ),
+    ...resources
+      .filter(({ status }) => status === "failed" || status === "unhealthy")
+      .map(
+        ({ id, status, message }): Issue => ({
+          kind: "resource",
+          name: id,
+          status,
+          reason: message,
+          to: `/resources/${id}`,
         }),
       ),
     ...apps

@@ -66,7 +66,7 @@ export function BindingsCard({ owner }: { owner: BindingOwner }) {
             </Table>
           ) : (
             <EmptyState
-              icon={Link2}
+              className="py-5"
               title={t("noBindings")}
               action={
                 owner.side === "app" &&

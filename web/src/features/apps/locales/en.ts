@@ -14,7 +14,7 @@ export const en = {
     all: "All applications",
     running: "Running",
     stopped: "Stopped",
-    error: "Error",
+    error: "Failed or degraded",
   },
   search: "Search applications",
   status: "Status",

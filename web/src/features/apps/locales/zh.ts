@@ -17,7 +17,7 @@ export const zh: Translation<typeof en> = {
     all: "应用总数",
     running: "运行中",
     stopped: "已停止",
-    error: "错误",
+    error: "失败或降级",
   },
   search: "搜索应用",
   status: "状态",

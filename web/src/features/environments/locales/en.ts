@@ -31,7 +31,7 @@ export const en = {
     title: "Previews",
     description: "A preview runs a branch with its own domain and data, and is deleted when its TTL ends.",
     empty: "No previews",
-    emptyHint: "Create one for a branch, or turn them on for pull requests in the settings.",
+    emptyHint: "Create one for a branch, or turn them on for pull requests in the preview settings.",
     create: "New preview",
     deploy: "Deploy",
     branch: "Branch",

@@ -37,7 +37,7 @@ export const en = {
     grace: "Grace period (seconds)",
   },
   kinds: {
-    cpu_millis: "CPU",
+    cpu_millis: "CPU, with bursts",
     memory_bytes: "Memory",
     gpu_millis: "GPUs",
     storage_bytes: "Storage",

@@ -39,7 +39,7 @@ export const zh: Translation<typeof en> = {
     grace: "宽限期（秒）",
   },
   kinds: {
-    cpu_millis: "CPU",
+    cpu_millis: "CPU（含突发）",
     memory_bytes: "内存",
     gpu_millis: "GPU",
     storage_bytes: "存储",
