@@ -45,4 +45,5 @@ def test_rollout_is_promoted_and_switched_back(
     confirm(page, "Roll back to r1 of hues?", "Roll back")
     expect(rollout.locator("[data-status=rolled-back]")).to_be_visible(timeout=WAIT_MS)
     assert [*node.instances("hues")] == ["iarnet-hues-web-r1-0"]
+    page.close()
     node.ok("apps", "rm", "hues", "--yes")
