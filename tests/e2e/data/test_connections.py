@@ -4,6 +4,7 @@ import asyncio
 import os
 import pty
 import subprocess
+import termios
 from pathlib import Path
 
 import asyncpg
@@ -33,6 +34,7 @@ def run_script(node: NodeProcess, resource: str, script: str) -> subprocess.Comp
 def run_on_terminal(node: NodeProcess, resource: str, *dialog: tuple[bytes, bytes]) -> int:
     """Wait for each text and type its reply. Return the exit code."""
     terminal, child = pty.openpty()
+    termios.tcsetwinsize(child, (24, 80))  # without a size, psql pages every result
     command = [IARNET, "resources", "connect", resource]
     with subprocess.Popen(command, env=node.environment, stdin=child, stdout=child) as shell:
         os.close(child)
