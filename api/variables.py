@@ -28,6 +28,12 @@ class VariableOverrides:
     secrets: dict[str, str]
     new_secrets: dict[str, str] = field(repr=False)
 
+    def __or__(self, other: "VariableOverrides") -> "VariableOverrides":
+        """Return the overrides of both."""
+        return VariableOverrides(
+            self.settings | other.settings, self.secrets | other.secrets, self.new_secrets | other.new_secrets
+        )
+
     def add_to(self, request: ChangeRequest) -> ChangeRequest:
         """Return the request with these overrides added."""
         return request.model_copy(

@@ -1,20 +1,23 @@
 """Routes that list and change an application's environment variables."""
 
+import asyncio
 from contextlib import suppress
 from typing import Literal
 
 from fastapi import APIRouter, Response
 from pydantic import Field
 
+from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
 from api.runs.starter import RunAccepted
-from api.schemas.requests import EnvPatch, VariablesBody
+from api.schemas.requests import EnvPatch, VariableChanges, VariablesBody
 from api.validation.reference_checks import check_components_exist
 from api.validation.resource_apps import ORDINARY_APP
-from api.variables import convert_variables
+from api.variables import VariableOverrides, convert_variables
 from api.views.apps import find_latest_analysis
+from iarnet.analysis.declarations.env_file import parse_env_file
 from iarnet.errors import (
     ChangeInProgress,
     InsufficientCapacity,
@@ -63,6 +66,18 @@ class EnvUpdate(Value):
     """The deployment that applies the variables, or null if they were stored for the application's next start."""
 
     run: RunAccepted | None
+
+
+class EnvFile(Value):
+    """The text of an env file."""
+
+    text: str = Field(max_length=262_144, repr=False, examples=["LOG_LEVEL=debug"])
+
+
+class ParsedEnvFile(Value):
+    """The variables of an env file, by name."""
+
+    env: dict[str, str] = Field(repr=False, examples=[{"LOG_LEVEL": "debug"}])
 
 
 @router.get(
@@ -116,10 +131,7 @@ async def patch_variables(
     """
     store = context.store
     state = await store.apps.get(app)
-    await _check_patch(store, state, patch)
-    variables = VariablesBody(env=patch.env, secret_env=patch.secret_env)
-    overrides = await convert_variables(context.secrets, state, variables, patch.component)
-    removed = {format_variable_key(name, patch.component): "" for name in patch.unset}
+    overrides, removed = await _convert_patch(context, state, patch)
     request = overrides.add_to(
         ChangeRequest(app=app, cause="configure", fetch=False, revision=state.revision or None, settings=removed)
     )
@@ -139,6 +151,19 @@ async def patch_variables(
     return EnvUpdate(run=run)
 
 
+@router.post(
+    "/parse",
+    operation_id="parseEnvFile",
+    summary="Parse an env file",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.configure", "app")],
+)
+async def parse_variables(app: AppName, body: EnvFile, context: ContextDep) -> ParsedEnvFile:
+    """Return the variables of an env file, as Docker Compose reads them. Nothing is stored."""
+    await context.store.apps.get(app)
+    return ParsedEnvFile(env=await asyncio.to_thread(parse_env_file, body.text, ".env"))
+
+
 def _index_variables(overrides: AppOverrides) -> dict[tuple[str, str], tuple[str, bool]]:
     """Map (component, name) to the value or the secret's name, and whether it is a secret."""
     return {
@@ -153,32 +178,47 @@ async def _load_applied(store: Store, app: App) -> AppOverrides:
     return revision.settings if revision else AppOverrides()
 
 
-async def _check_patch(store: Store, app: App, patch: EnvPatch) -> None:
-    """Reject an empty or contradictory patch, and unknown names.
+async def _convert_patch(context: ApiContext, app: App, patch: EnvPatch) -> tuple[VariableOverrides, dict[str, str]]:
+    """Validate a patch, and return the overrides that set its variables and those that remove the others."""
+    if patch.component in patch.components:
+        message = f"Component {patch.component} is specified twice."
+        raise InvalidInput(message, where="components", hint="Put all of its changes in `components`.")
+    overrides, removed = VariableOverrides({}, {}, {}), dict[str, str]()
+    scopes: list[tuple[str | None, VariableChanges]] = [(patch.component, patch), *patch.components.items()]
+    for component, changes in scopes:
+        await _check_changes(context.store, app, changes, component)
+        variables = VariablesBody(env=changes.env, secret_env=changes.secret_env)
+        overrides |= await convert_variables(context.secrets, app, variables, component)
+        removed |= {format_variable_key(name, component): "" for name in changes.unset}
+    if not (overrides.settings or overrides.secrets or removed):
+        raise InvalidInput("No variables are specified.", where="env", hint="Specify at least one variable.")
+    return overrides, removed
+
+
+async def _check_changes(store: Store, app: App, changes: VariableChanges, component: str | None) -> None:
+    """Reject contradictory changes and unknown names.
 
     The components of an application that has a revision are checked by the dry run.
     """
-    names = {*patch.env, *patch.secret_env}
-    if not (names or patch.unset):
-        raise InvalidInput("No variables are specified.", where="env", hint="Specify at least one variable.")
+    names = {*changes.env, *changes.secret_env}
     known = _index_variables(app.settings) | _index_variables(await _load_applied(store, app))
-    for name in patch.unset:
+    for name in changes.unset:
         if name in names:
             raise InvalidInput(f"{name} is both set and removed.", where=name, hint="Specify each variable once.")
-        if format_variable_key(name, patch.component) in app.settings.inherited:
+        if format_variable_key(name, component) in app.settings.inherited:
             hint = f"Give it another value with `iarnet env set -a {app.name} {name}=VALUE`, which may be empty."
             raise InvalidInput(
                 f"{name} is inherited, so it cannot be removed from {app.name}.", where=name, hint=hint
             )
-        if (patch.component or ALL_COMPONENTS, name) not in known:
+        if (component or ALL_COMPONENTS, name) not in known:
             raise NotFound(
-                f"{name} is not set on {f'component {patch.component}' if patch.component else app.name}.",
+                f"{name} is not set on {f'component {component}' if component else app.name}.",
                 where=name,
                 hint=f"List the variables and their components with `iarnet env ls {app.name}`.",
             )
-    analysis = await find_latest_analysis(store, app) if patch.component and names and not app.revision else None
-    if patch.component and analysis and analysis.components:
-        check_components_exist(app.name, analysis.components, [patch.component])
+    analysis = await find_latest_analysis(store, app) if component and names and not app.revision else None
+    if component and analysis and analysis.components:
+        check_components_exist(app.name, analysis.components, [component])
 
 
 async def _is_running(store: Store, app: App) -> bool:
@@ -195,7 +235,7 @@ async def _check_unchanged(store: Store, app: App) -> None:
         raise ChangeInProgress(
             f"Another change to {app.name!r} is in progress.",
             where=app.name,
-            hint=f"Wait for it and try again, or cancel it with `iarnet deployments cancel {app.name}`.",
+            hint=f"Wait for it (`iarnet status {app.name}`), or run `iarnet deployments cancel {app.name}`.",
         )
 
 

@@ -132,13 +132,24 @@ class VariablesBody(Value):
     )
 
 
-class EnvPatch(Value):
-    """Variables to set and remove, for `component` or else for the application."""
+class VariableChanges(Value):
+    """Variables to set and remove. The values in `secret_env` are stored encrypted and never returned."""
 
-    component: ComponentName | None = None
     env: VariableMap = {}
     secret_env: SecretVariableMap = {}
     unset: tuple[VariableName, ...] = Field(default=(), max_length=1000)
+
+
+class EnvPatch(VariableChanges):
+    """Variables to set and remove, for `component` or else for the application.
+
+    `components` has the changes to further components. All changes are applied in one deployment.
+    """
+
+    component: ComponentName | None = None
+    components: dict[ComponentName, VariableChanges] = Field(
+        default={}, max_length=1000, examples=[{"web": {"env": {"WORKERS": "4"}}}]
+    )
 
 
 class ChangeBody(VariablesBody):

@@ -6,7 +6,6 @@ Errors never quote the input, which may be a secret.
 import re
 import sys
 from collections.abc import Iterable, Sequence
-from io import StringIO
 from pathlib import Path
 from typing import Annotated, TypedDict
 
@@ -110,7 +109,10 @@ def read_env_files(session: CliSession, paths: Iterable[str]) -> dict[str, str]:
     """
     found: dict[str, str] = {}
     for path in paths:
-        _parse_env_file(read_text(session, path), _describe(path), found)
+        # Imported lazily: most commands read no env file.
+        from iarnet.analysis.declarations.env_file import parse_env_file
+
+        found = parse_env_file(read_text(session, path), _describe(path), earlier=found)
     return found
 
 
@@ -128,31 +130,3 @@ def read_text(session: CliSession, path: str) -> str:
 
 def _describe(path: str) -> str:
     return "standard input" if path == STDIN else path
-
-
-def _parse_env_file(text: str, source: str, found: dict[str, str]) -> None:
-    # Imported lazily: most commands read no env file.
-    from dotenv.parser import parse_stream
-
-    from iarnet.analysis.declarations.interpolation import VariableInterpolator, get_binding_line, is_single_quoted
-
-    for binding in parse_stream(StringIO(text)):
-        where = f"{source}:{get_binding_line(binding)}"
-        if binding.key is None and not binding.error:
-            continue
-        if binding.key is None or binding.value is None or "\0" in binding.value:
-            hint = "Close each quote, and start comments with #."
-            raise InvalidInput("The line is not of the form NAME=VALUE.", where=where, hint=hint)
-        if not is_variable_name(binding.key):
-            raise InvalidInput("The variable name is invalid.", where=where, hint=_NAME_HINT)
-        missing: dict[str, str | None] = {}
-        value = binding.value
-        found[binding.key] = (
-            value if is_single_quoted(binding) else VariableInterpolator(found).interpolate(value, missing)
-        )
-        if missing:
-            raise InvalidInput(
-                f"The value of {binding.key} refers to a variable that no earlier line sets.",
-                where=where,
-                hint="To keep a literal $, put the value in single quotes.",
-            )

@@ -1294,11 +1294,8 @@ class EndpointView(TypedDict):
 
 
 @final
-class EnvPatch(TypedDict):
-    component: NotRequired[str | None]
-    env: NotRequired[dict[str, str]]
-    secret_env: NotRequired[dict[str, str]]
-    unset: NotRequired[list[str]]
+class EnvFile(TypedDict):
+    text: str
 
 
 @final
@@ -1923,6 +1920,11 @@ class OutlierDetection(TypedDict):
 class OverridesPatch(TypedDict):
     values: NotRequired[dict[str, str | None]]
     secrets: NotRequired[dict[str, str | None]]
+
+
+@final
+class ParsedEnvFile(TypedDict):
+    env: dict[str, str]
 
 
 @final
@@ -3656,6 +3658,13 @@ class Variable(TypedDict):
 
 
 @final
+class VariableChanges(TypedDict):
+    env: NotRequired[dict[str, str]]
+    secret_env: NotRequired[dict[str, str]]
+    unset: NotRequired[list[str]]
+
+
+@final
 class VariableList(TypedDict):
     variables: list[Variable]
 
@@ -4497,6 +4506,15 @@ class EditBranch(TypedDict):
 class EndpointList(TypedDict):
     endpoints: list[EndpointView]
     problem: NotRequired[str]
+
+
+@final
+class EnvPatch(TypedDict):
+    env: NotRequired[dict[str, str]]
+    secret_env: NotRequired[dict[str, str]]
+    unset: NotRequired[list[str]]
+    component: NotRequired[str | None]
+    components: NotRequired[dict[str, VariableChanges]]
 
 
 @final

@@ -1432,6 +1432,26 @@ export interface paths {
         patch: operations["patchVariables"];
         trace?: never;
     };
+    "/api/v1/apps/{app}/env/parse": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Parse an env file
+         * @description Return the variables of an env file, as Docker Compose reads them. Nothing is stored.
+         */
+        post: operations["parseEnvFile"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/communication/endpoints": {
         parameters: {
             query?: never;
@@ -12691,12 +12711,23 @@ export interface components {
             load: components["schemas"]["EndpointLoad"] | null;
         };
         /**
+         * EnvFile
+         * @description The text of an env file.
+         */
+        EnvFile: {
+            /**
+             * Text
+             * @example LOG_LEVEL=debug
+             */
+            text: string;
+        };
+        /**
          * EnvPatch
          * @description Variables to set and remove, for `component` or else for the application.
+         *
+         *     `components` has the changes to further components. All changes are applied in one deployment.
          */
         EnvPatch: {
-            /** Component */
-            component?: string | null;
             /**
              * Env
              * @default {}
@@ -12722,6 +12753,22 @@ export interface components {
              * @default []
              */
             unset?: string[];
+            /** Component */
+            component?: string | null;
+            /**
+             * Components
+             * @default {}
+             * @example {
+             *       "web": {
+             *         "env": {
+             *           "WORKERS": "4"
+             *         }
+             *       }
+             *     }
+             */
+            components?: {
+                [key: string]: components["schemas"]["VariableChanges"];
+            };
         };
         /**
          * EnvUpdate
@@ -15720,6 +15767,21 @@ export interface components {
             records: components["schemas"]["OwnerUsageRecord"][];
             /** Is Truncated */
             is_truncated: boolean;
+        };
+        /**
+         * ParsedEnvFile
+         * @description The variables of an env file, by name.
+         */
+        ParsedEnvFile: {
+            /**
+             * Env
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env: {
+                [key: string]: string;
+            };
         };
         /**
          * PasswordBody
@@ -22220,6 +22282,37 @@ export interface components {
             inherited: boolean;
         };
         /**
+         * VariableChanges
+         * @description Variables to set and remove. The values in `secret_env` are stored encrypted and never returned.
+         */
+        VariableChanges: {
+            /**
+             * Env
+             * @default {}
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Env
+             * @default {}
+             * @example {
+             *       "DB_PASSWORD": "correct-horse"
+             *     }
+             */
+            secret_env?: {
+                [key: string]: string;
+            };
+            /**
+             * Unset
+             * @default []
+             */
+            unset?: string[];
+        };
+        /**
          * VariableList
          * @description List of an application's variables.
          */
@@ -26100,6 +26193,33 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["EnvUpdate"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    parseEnvFile: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EnvFile"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ParsedEnvFile"];
                 };
             };
             default: components["responses"]["Problem"];

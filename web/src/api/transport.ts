@@ -5,7 +5,7 @@ import type { paths } from "./schema";
 
 /** The routes that change nothing, and use POST only because they take a body. */
 const READ_ONLY_POSTS =
-  /^\/api\/v1\/(connection-tests|moves\/plan|refs|replay|simulations|task-templates\/[^/]+\/render|temporal\/link|apps\/[^/]+\/(draft|export|plan))$/;
+  /^\/api\/v1\/(connection-tests|moves\/plan|refs|replay|simulations|task-templates\/[^/]+\/render|temporal\/link|apps\/[^/]+\/(draft|env\/parse|export|plan))$/;
 
 /**
  * Send a request as it is. A read is retried after a network error; a change is not, because the node may have it.
