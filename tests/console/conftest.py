@@ -145,6 +145,9 @@ def inspect(take_screenshots: Callable[..., None]) -> Inspect:
         page.set_viewport_size({"width": PHONE, "height": 844})
         until(lambda: page.evaluate("document.documentElement.scrollWidth") == PHONE, f"{name} fits a phone")
         page.set_viewport_size({"width": DESKTOP, "height": 900})
+        if directory := os.environ.get("IARNET_TEST_SCREENSHOTS"):
+            # The variants are new pages, which lack this one's dialog and input.
+            page.screenshot(path=f"{directory}/{name}.png", animations="disabled")
         take_screenshots(name, page.url, wait)
 
     return inspect_page

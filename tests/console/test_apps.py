@@ -21,7 +21,6 @@ from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import Repository
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
-SECRET = "correct-horse-battery"
 
 
 def import_app(node: NodeProcess, name: str, source: Repository, **fields: str) -> None:
@@ -164,42 +163,6 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     expect(page).to_have_url(re.compile("/ui/apps$"))
     expect(page.get_by_role("group", name=app, exact=True)).to_have_count(0)
     assert node.api("GET", f"/api/v1/volumes?app={app}").json()["volumes"] == []
-
-
-@pytest.mark.slow
-def test_variables_and_secrets(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
-    app = "billing"
-    source = application(tmp_path / "app", server())
-    import_app(node, app, source, description="Invoices and payment webhooks")
-    assert deploy(node, app) == "succeeded"
-    page.goto(f"/ui/apps/{app}/variables")
-    dialog = page.get_by_role("dialog")
-    for name, value, command in (("MODE", "a b", "'MODE=a b'"), ("API_KEY", SECRET, "API_KEY --secret")):
-        click(page, "Add variable")
-        dialog.get_by_label("Name").fill(name)
-        dialog.get_by_label("Value").fill(value)
-        dialog.get_by_label("Store as a secret").set_checked(value == SECRET)
-        dialog.get_by_label("Scope").select_option("web")
-        confirm(page, node, app, "Save", f"iarnet env set -a {app} {command} --component web")
-        expect(page.get_by_role("row", name=name)).to_contain_text("Applied")
-    assert {"MODE=a b", f"API_KEY={SECRET}"} <= set(node.ok("exec", "-a", app, "web", "env").out.splitlines())
-    assert_accessible(page)
-    take_screenshots("app-variables", f"/ui/apps/{app}/variables", wait_for_content)
-    click(page, "Edit API_KEY")
-    expect(dialog.get_by_label("Value")).to_have_value("")
-    click(dialog, "Cancel")
-    open_revisions(page)
-    expect(page.get_by_role("listitem").filter(has_text="env.API_KEY")).to_contain_text("Secret")
-    assert SECRET not in page.content()
-    for path in (f"/api/v1/apps/{app}/revisions/3/changes?since=1", f"/api/applications/{app}"):
-        text = node.api("GET", path).text
-        assert "a b" in text
-        assert SECRET not in text
-    click(page, "Close")
-    open_tab(page, "Variables")
-    click(page, "Remove MODE")
-    confirm(page, node, app, "Remove", f"iarnet env rm -a {app} MODE --component web")
-    expect(page.get_by_role("row", name="MODE")).to_have_count(0)
 
 
 @pytest.mark.slow

@@ -33,6 +33,15 @@ export function useQueryParam(name: string, fallback = ""): [string, (value: str
   return [params.get(name) ?? fallback, setValue];
 }
 
+/** Ask before the page is closed or reloaded, while the component is mounted. */
+export function useUnloadWarning(): void {
+  useEffect(() => {
+    const askFirst = (event: Event) => event.preventDefault();
+    window.addEventListener("beforeunload", askFirst);
+    return () => window.removeEventListener("beforeunload", askFirst);
+  }, []);
+}
+
 /** Show `title` in the browser tab while the component is mounted. */
 export function useDocumentTitle(title: string | undefined): void {
   useEffect(() => {

@@ -1,8 +1,8 @@
 import { useQuery } from "@tanstack/react-query";
 import { FileCode } from "lucide-react";
-import { useEffect } from "react";
 import { useBlocker, useParams, useSearchParams } from "react-router";
 import { Button, Card, Dialog, EmptyState, QueryState } from "@/components";
+import { useUnloadWarning } from "@/lib/hooks";
 import { CodeBrowser } from "./CodeBrowser";
 import { DiffView } from "./DiffView";
 import { useT } from "./locales";
@@ -43,11 +43,7 @@ function Code({ app }: { app: string }) {
 function UnsavedChangesGuard({ count }: { count: number }) {
   const t = useT();
   const blocker = useBlocker(({ currentLocation, nextLocation }) => currentLocation.pathname !== nextLocation.pathname);
-  useEffect(() => {
-    const askFirst = (event: Event) => event.preventDefault();
-    window.addEventListener("beforeunload", askFirst);
-    return () => window.removeEventListener("beforeunload", askFirst);
-  }, []);
+  useUnloadWarning();
   const footer = (
     <>
       <Button onClick={() => blocker.reset?.()}>{t("keepEditing")}</Button>
