@@ -51,6 +51,7 @@ export const pages: RouteObject[] = [
   { path: "access/roles", lazy: page(() => import("./features/access/RolesPage")) },
   { path: "access/tokens", lazy: page(() => import("./features/access/TokensPage")) },
   { path: "temporal", lazy: page(() => import("./features/temporal/TemporalRedirect")) },
+  { path: "registries", lazy: page(() => import("./features/registries/RegistriesPage")) },
   { path: "audit", lazy: page(() => import("./features/audit/AuditPage")) },
   {
     path: "apps/:app",

@@ -41,6 +41,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/access/tokens", "account.read"],
   ["/access/*", "role.read"],
   ["/temporal", "temporal.access"],
+  ["/registries", "registry.read"],
   ["/audit", "audit.read"],
 ];
 

@@ -68,6 +68,7 @@ const SECTIONS: readonly Section[] = [
     pages: [
       { name: "access", to: "/access" },
       { name: "projects", to: "/projects" },
+      { name: "registries", to: "/registries" },
       { name: "costs", to: "/costs" },
       { name: "audit", to: "/audit" },
     ],

@@ -2,6 +2,7 @@ import { Can } from "@/access";
 import { Anchor, Page } from "@/components";
 import { FirewallCard } from "@/features/firewall/FirewallCard";
 import { PushCard } from "@/features/push/PushCard";
+import { RoutesCard } from "@/features/routes/RoutesCard";
 import { AutoscalingCard } from "./AutoscalingCard";
 import { DomainsCard } from "./DomainsCard";
 import { isResource } from "./lifecycle";
@@ -17,6 +18,9 @@ export default function SettingsTab() {
         <Can action="traffic.read">
           <DomainsCard />
         </Can>
+      </Anchor>
+      <Anchor id="routes">
+        <Can action="traffic.read">{!isResource(app) && <RoutesCard />}</Can>
       </Anchor>
       <Anchor id="scaling">{app.revision > 0 && !isResource(app) && <AutoscalingCard app={app} />}</Anchor>
       <Anchor id="firewall">

@@ -29,12 +29,13 @@ import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
 import { formatJobName, type Job, jobsQuery, runsQuery } from "./queries";
 
-/** List all scheduled jobs or those of `app`, and the runs of the selected one. */
+/** List all scheduled jobs or those of `app`, and the runs of the selected one or else all runs of `app`. */
 export function ScheduledJobs({ app }: { app?: string }) {
   const t = useT();
   const query = useQuery(jobsQuery(app));
   const [selectedName, select] = useQueryParam("job");
   const selected = query.data?.find((job) => formatJobName(job) === selectedName);
+  const owner = selected?.app ?? app;
   return (
     <>
       <Card>
@@ -81,7 +82,11 @@ export function ScheduledJobs({ app }: { app?: string }) {
           }
         </QueryState>
       </Card>
-      {selected && <RunsCard job={selected} />}
+      {owner && (
+        <Can action="task.read" project={selected?.project}>
+          <RunsCard app={owner} job={selected?.name} />
+        </Can>
+      )}
     </>
   );
 }
@@ -172,16 +177,13 @@ function JobActions({ job, onTriggered }: { job: Job; onTriggered: () => void })
   );
 }
 
-function RunsCard({ job }: { job: Job }) {
+function RunsCard({ app, job }: { app: string; job?: string }) {
   const t = useT();
-  const query = useQuery(runsQuery(job));
-  const title = t("history", { name: formatJobName(job) });
+  const query = useQuery(runsQuery(app, job));
+  const title = job ? t("history", { name: `${app}/${job}` }) : t("recentRuns");
   return (
     <Card>
-      <CardHeader
-        title={title}
-        actions={<CopyCliCommand args={["tasks", "jobs", "history", "-a", job.app, job.name]} />}
-      />
+      <CardHeader title={title} actions={<CopyCliCommand args={["tasks", "jobs", "history", "-a", app, job]} />} />
       <QueryState query={query}>
         {(runs) =>
           runs.length ? <TaskTable label={title} tasks={runs} /> : <EmptyState icon={History} title={t("noRuns")} />

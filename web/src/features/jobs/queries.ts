@@ -11,8 +11,8 @@ export function jobsQuery(app?: string) {
   });
 }
 
-/** Return the query for the runs of a job, newest first. */
-export function runsQuery({ app, name }: Job) {
+/** Return the query for the runs of a job, or of all jobs and one-off commands of an application, newest first. */
+export function runsQuery(app: string, name?: string) {
   const params = { path: { app }, query: { job: name } };
   return queryOptions({
     queryKey: ["jobs", "runs", app, name],

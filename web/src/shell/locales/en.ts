@@ -19,6 +19,7 @@ export const en = {
     status: "Status",
     host: "Host",
     projects: "Projects",
+    registries: "Registries",
     costs: "Costs",
     access: "Access",
     audit: "Audit log",

@@ -22,6 +22,7 @@ export const zh: Translation<typeof en> = {
     status: "运行状态",
     host: "主机",
     projects: "项目",
+    registries: "镜像仓库",
     costs: "成本",
     access: "访问控制",
     audit: "审计日志",
