@@ -91,7 +91,7 @@ class ChangeStarter:
                     raise ChangeInProgress(
                         f"Another change to {app!r} is in progress.",
                         where=f"{error.workflow_id}/{error.run_id or ''}",
-                        hint=f"Wait for it, or cancel it with `iarnet deployments cancel {app}`.",
+                        hint=f"Wait for it (`iarnet status {app}`), or run `iarnet deployments cancel {app}`.",
                     ) from None
 
     async def submit(

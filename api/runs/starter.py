@@ -108,14 +108,7 @@ class WorkflowStarter:
 
     async def start_locked(self, kind: str, request: Any, app: str, cause: str) -> RunAccepted:
         """Start a workflow that holds an application's lock. Raises `ChangeInProgress`."""
-        try:
-            run_id = await self.changes.start(kind, request, app=app, cause=cause, initiator="user", actor=self.actor)
-        except ChangeInProgress as error:
-            holder = self._accepted(*error.where.split("/"))
-            error.hint = (
-                f"Wait for it ({holder.url or holder.follow}), or cancel it with `iarnet deployments cancel {app}`."
-            )
-            raise
+        run_id = await self.changes.start(kind, request, app=app, cause=cause, initiator="user", actor=self.actor)
         return self._report_start(change_workflow_id(app), run_id)
 
     async def _with_permissions(self, request: ChangeRequest) -> ChangeRequest:
@@ -130,9 +123,8 @@ class WorkflowStarter:
         try:
             return await self._start(kind, request, workflow_id, app, "configure", f"{verb} {app}")
         except WorkflowAlreadyStartedError as error:
-            run = self._accepted(workflow_id, error.run_id or "")
-            message, hint = f"The workflow {workflow_id} is still running.", f"Wait for it ({run.url or run.follow})."
-            raise ChangeInProgress(message, where=f"{workflow_id}/{run.run_id}", hint=hint) from None
+            message, hint = f"The workflow {workflow_id} is still running.", "Wait for it to end, and try again."
+            raise ChangeInProgress(message, where=f"{workflow_id}/{error.run_id or ''}", hint=hint) from None
 
     async def drain(self, request: DrainRequest) -> RunAccepted:
         """Start a `DrainProvider` workflow. Raises `ChangeInProgress`."""

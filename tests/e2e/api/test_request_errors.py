@@ -143,7 +143,7 @@ def test_a_second_change_during_the_first(running: NodeProcess, repositories: Pa
     first = json.loads(running.ok("--json", "deploy", source.url, "--name", "twice", "--detach").out)
     error = expect_cli_error(running, "deploy", "twice", "--detach", code="ChangeInProgress", status=5)
     assert error["where"] == f"change.twice/{first['run_id']}"
-    assert first["run_id"] in error["hint"]
+    assert "`iarnet status twice`" in error["hint"]
     assert "cancel" in error["hint"]
     for verb in ("deploy", "stop", "retry"):
         answer = running.api("POST", f"/api/v1/apps/twice/{verb}")

@@ -407,7 +407,7 @@ async def test_second_change_is_rejected_with_link_to_first(shop: ServedApi) -> 
         assert problem["code"] == "ChangeInProgress"
         assert problem["where"] == f"change.shop/{run['run_id']}"
         assert "iarnet deployments cancel shop" in problem["hint"]
-        assert run["run_id"] in problem["hint"]
+        assert "`iarnet status shop`" in problem["hint"]
     deleted = await shop.http.delete(f"{V1}/apps/shop")
     assert (deleted.status_code, deleted.json()["code"]) == (409, "ChangeInProgress")
     await shop.go(run)

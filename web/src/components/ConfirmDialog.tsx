@@ -52,7 +52,16 @@ function OpenConfirmDialog(props: ConfirmDialogProps) {
           <Input value={typed} onChange={(event) => setTyped(event.target.value)} />
         </Field>
       )}
-      {action.error && <Problem error={action.error} />}
+      {action.error && (
+        <div ref={reveal}>
+          <Problem error={action.error} />
+        </div>
+      )}
     </Dialog>
   );
+}
+
+/** Scroll to an error, which a long form would otherwise hide. */
+function reveal(element: HTMLElement | null): void {
+  element?.scrollIntoView({ block: "nearest" });
 }

@@ -45,6 +45,7 @@ export function Dialog({
             focusHandlers.onOpenAutoFocus();
             skipCopyButton(event);
           }}
+          onClick={({ target }) => (target as Element).closest("[data-closes-dialog]") && onOpenChange(false)}
           className={cn(
             "fixed top-[8dvh] left-1/2 z-50 flex max-h-[84dvh] w-[calc(100vw-1.5rem)] -translate-x-1/2 flex-col rounded-xl border bg-surface shadow-2xl outline-none",
             WIDTHS[size],

@@ -1,8 +1,11 @@
 import { CircleAlert, CircleCheck, Info, TriangleAlert } from "lucide-react";
 import type { ReactNode } from "react";
 import { CONNECTION_FAILED, REQUEST_INTERRUPTED, toProblem } from "@/api/errors";
+import { summarizeError } from "@/i18n/errors";
 import { cn } from "@/lib/cn";
+import { InlineCode } from "./InlineCode";
 import { useT } from "./locales";
+import { Hint } from "./steps/Hint";
 
 const TONES = {
   info: { Icon: Info, classes: "border-info/25 bg-info-soft text-info" },
@@ -46,28 +49,32 @@ export function Alert({ tone = "info", title, action, className, children }: Ale
 interface ProblemProps {
   /** A thrown error, a problem document, or the failure of a deployment. */
   error: unknown;
+  /** The action that failed, where the place of the error does not show it. */
+  title?: string;
   action?: ReactNode;
   className?: string;
 }
 
 /** Show an error with its code, location, next step and log tail. */
-export function Problem({ error, action, className }: ProblemProps) {
+export function Problem({ error, title, action, className }: ProblemProps) {
   const t = useT();
   const problem = toProblem(error);
   const own = OWN_MESSAGES.get(problem.code);
   const hint = own ? t(own.hint) : problem.hint;
+  const message = own ? [t(own.title)] : [summarizeError(problem.code), problem.detail];
+  const [headline = "", ...details] = [title ?? "", ...message].filter(Boolean);
   const places = new Set([problem.component, problem.where].filter(Boolean));
   return (
-    <Alert
-      tone="danger"
-      title={own ? t(own.title) : <InlineCode text={problem.detail} />}
-      action={action}
-      className={className}
-    >
+    <Alert tone="danger" title={<InlineCode text={headline} />} action={action} className={className}>
+      {details.map((line, index) => (
+        <p key={index} className="whitespace-pre-line">
+          <InlineCode text={line} />
+        </p>
+      ))}
       {hint && (
         <p>
           <span className="mr-2 font-medium">{t("nextStep")}</span>
-          <InlineCode text={hint} />
+          <Hint problem={{ ...problem, hint }} />
         </p>
       )}
       <p className="font-mono text-xs text-danger">{[problem.code, ...places].join(" · ")}</p>
@@ -81,18 +88,5 @@ export function Problem({ error, action, className }: ProblemProps) {
         </pre>
       )}
     </Alert>
-  );
-}
-
-/** Show text in which backticks mark code, as in the API's hints. */
-export function InlineCode({ text }: { text: string }) {
-  return text.split(/`([^`]+)`/).map((part, index) =>
-    index % 2 ? (
-      <code key={index} className="rounded-sm bg-fg/8 px-1 py-px text-[0.92em] text-fg">
-        {part}
-      </code>
-    ) : (
-      part
-    ),
   );
 }

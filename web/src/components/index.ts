@@ -8,6 +8,7 @@ export * from "./Dialog";
 export * from "./DropdownMenu";
 export * from "./ExternalLink";
 export * from "./Form";
+export * from "./InlineCode";
 export * from "./Meter";
 export * from "./Page";
 export * from "./PageLink";

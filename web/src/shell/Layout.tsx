@@ -12,6 +12,7 @@ import { CommandPalette } from "./palette/CommandPalette";
 import { SectionPages } from "./SectionPages";
 import { Sidebar } from "./Sidebar";
 import { SignInPage } from "./SignInPage";
+import { StepDialog } from "./StepDialog";
 
 /** Show the current page with the navigation, or the sign-in page. */
 export function Layout() {
@@ -55,6 +56,7 @@ function SignedInLayout() {
         <div id="overlays" />
       </main>
       <CommandPalette open={isPaletteOpen} onOpenChange={setPaletteOpen} />
+      <StepDialog />
       <Toaster containerAriaLabel={t("notifications")} className="pointer-events-auto" />
     </div>
   );

@@ -2,7 +2,8 @@ import type { Schemas } from "@/api/client";
 import { formatNumber } from "@/lib/format";
 import { Badge, type Tone } from "../Badge";
 import { Card, CardHeader } from "../Card";
-import { Alert, InlineCode } from "../Problem";
+import { InlineCode } from "../InlineCode";
+import { Alert } from "../Problem";
 import { Table, Td, Th } from "../Table";
 import { useT } from "./locales";
 

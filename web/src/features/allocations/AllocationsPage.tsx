@@ -21,6 +21,7 @@ import {
 } from "@/components";
 import { SchedulingHeader } from "@/features/scheduling/SchedulingHeader";
 import { formatGrants } from "@/features/tasks/TaskParts";
+import { describeFailure } from "@/i18n/errors";
 import { useQueryParam } from "@/lib/hooks";
 import { ReleaseDialog, RenewDialog, RequestDialog } from "./AllocationDialogs";
 import { AllocationPanel } from "./AllocationPanel";
@@ -129,7 +130,7 @@ function AllocationRow({ allocation, onOpen, onAction }: RowActions & { allocati
   const t = useT();
   const { allocation_id: id, task_type, status, ended_at, expires_at, allocated_resources } = allocation;
   const name = getAllocationName(allocation);
-  const reason = allocation.error?.message ?? allocation.message;
+  const reason = describeFailure(allocation.error) || allocation.message;
   return (
     <tr data-allocation={id}>
       <Td className="wrap-anywhere">

@@ -14,7 +14,7 @@ export default function DataTab() {
   const { name, project } = app;
   return (
     <Page>
-      <RunNotices />
+      <RunNotices topic={`name:${name}`} />
       <Can action="resource.read">{!isResource(app) && <BindingsCard owner={{ side: "app", name, project }} />}</Can>
       <Anchor id="volumes">
         <Can action="volume.read">

@@ -1,6 +1,7 @@
 import { ArrowRight } from "lucide-react";
 import { Link, useMatch } from "react-router";
 import { Alert, Button, InlineCode } from "@/components";
+import { describeFailure } from "@/i18n/errors";
 import { getDeploymentPath } from "../deployments/follow";
 import { getFailedDeployment } from "./lifecycle";
 import { useT } from "./locales";
@@ -35,7 +36,7 @@ export function DeploymentBanner({ app }: { app: App }) {
           <span className="mr-2 font-mono text-xs text-danger">
             {[failure.code, failure.component].filter(Boolean).join(" · ")}
           </span>
-          <InlineCode text={failure.message} />
+          <InlineCode text={describeFailure(failure)} />
         </p>
       )}
     </Alert>

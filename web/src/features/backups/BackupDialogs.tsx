@@ -28,7 +28,14 @@ export function BackUpDialog(props: { app?: string; onClose: () => void }) {
   const scheduled = useQuery(schedulesQuery).data?.find((each) => each.app === app)?.target;
   async function backUp() {
     const { run } = await unwrap(api.POST("/api/v1/backups", { body: { app, target: chosen } }));
-    track({ run, pending: t("create.pending", { name: app }), done: t("create.done", { name: app }) });
+    track({
+      run,
+      goal: `back up ${app}`,
+      topics: ["backups", `name:${app}`],
+      pending: t("create.pending", { name: app }),
+      done: t("create.done", { name: app }),
+      failed: t("create.failed", { name: app }),
+    });
   }
   return (
     <ConfirmDialog
@@ -63,7 +70,14 @@ export function VerifyDialog({ backup, onClose }: BackupDialogProps) {
   const { id } = backup;
   async function verify() {
     const { run } = await unwrap(api.POST("/api/v1/backups/{backup_id}/verify", selectBackup(backup)));
-    track({ run, pending: t("verify.pending", { id }), done: t("verify.done", { id }) });
+    track({
+      run,
+      goal: `verify ${id}`,
+      topics: ["backups", `name:${backup.app}`],
+      pending: t("verify.pending", { id }),
+      done: t("verify.done", { id }),
+      failed: t("verify.failed", { id }),
+    });
   }
   return (
     <ConfirmDialog
@@ -106,7 +120,14 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
       if (error instanceof ApiError && error.code === "ConfirmationRequired") setNameWithData(name);
       throw error;
     });
-    track({ run, pending: t("restore.pending", { name }), done: t("restore.done", { name }) });
+    track({
+      run,
+      goal: `restore ${name}`,
+      topics: ["backups", `name:${backup.app}`, `name:${name}`],
+      pending: t("restore.pending", { name }),
+      done: t("restore.done", { name }),
+      failed: t("restore.failed", { name }),
+    });
   }
   const isKnown = !!owners.data && isValidName(name);
   return (

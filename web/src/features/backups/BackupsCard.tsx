@@ -17,6 +17,7 @@ import {
   Td,
   Th,
 } from "@/components";
+import { describeFailure } from "@/i18n/errors";
 import { formatBytes } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
 import { BackUpDialog, DeleteBackupDialog, RestoreDialog, VerifyDialog } from "./BackupDialogs";
@@ -152,7 +153,7 @@ function BackupCells({ backup, showsOwner, onOpen }: { backup: Backup; showsOwne
       <Td className="text-xs text-muted">
         <StatusBadge kind="deployment" status={backup.status} />
         {failure ? (
-          <p className="mt-1 line-clamp-2 max-w-xs wrap-anywhere">{failure.message}</p>
+          <p className="mt-1 line-clamp-2 max-w-xs wrap-anywhere">{describeFailure(failure)}</p>
         ) : (
           checkedAt && (
             <p className="mt-1">

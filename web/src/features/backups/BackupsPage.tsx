@@ -8,7 +8,7 @@ export default function BackupsPage() {
   return (
     <Page>
       <BackupsHeader />
-      <RunNotices />
+      <RunNotices topic="backups" />
       <SchedulesCard />
       <BackupsCard />
     </Page>

@@ -122,7 +122,9 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
             ))}
         </dl>
       </div>
-      {progress.failure && <FailureCard id={id} failure={progress.failure} />}
+      {progress.failure && (
+        <FailureCard id={id} failure={newer ? { ...progress.failure, hint: "" } : progress.failure} />
+      )}
       {progress.failure?.where === "keep_containers" && latest?.id === id && (
         <KeepContainersPrompt app={app} cause={cause} />
       )}

@@ -23,6 +23,7 @@ import { isResource } from "@/features/app/lifecycle";
 import { useApp } from "@/features/app/queries";
 import { RevisionPanel } from "@/features/app/RevisionPanel";
 import { RolloutsCard } from "@/features/rollouts/RolloutCards";
+import { describeFailure } from "@/i18n/errors";
 import { formatCommit } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
 import { Duration } from "./Duration";
@@ -189,7 +190,7 @@ function HistoryTable({ deployments }: { deployments: readonly Deployment[] }) {
             </Td>
             <Td className="max-w-0 truncate text-muted max-lg:hidden" title={each.failure?.message}>
               {each.failure && <code className="mr-2 text-xs text-danger">{each.failure.code}</code>}
-              {each.failure?.message ?? "—"}
+              {describeFailure(each.failure) || "—"}
             </Td>
             <Td className="text-muted max-md:hidden">{each.actor}</Td>
             <Td className="text-muted">

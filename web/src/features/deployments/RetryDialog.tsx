@@ -17,12 +17,19 @@ import {
 
 const POLICIES = ["auto", "hold", "rollback"] as const;
 
+interface RetryDialogProps {
+  progress: Pick<Progress, "app" | "failure" | "components">;
+  /** The `--set` options to start with, instead of all those in the failure's hint. */
+  proposal?: string;
+  onClose: () => void;
+}
+
 /** Ask for settings to change, starting with those that the failure suggests, and retry with them. */
-export function RetryDialog({ progress, onClose }: { progress: Progress; onClose: () => void }) {
+export function RetryDialog({ progress, proposal, onClose }: RetryDialogProps) {
   const t = useT();
   const follow = useFollowRun();
   const { app, failure } = progress;
-  const suggested = suggestSettings(failure?.hint ?? "");
+  const suggested = suggestSettings(proposal ?? failure?.hint ?? "");
   const named = [failure, ...suggested, ...progress.components].flatMap((each) => each?.component || []);
   const blank: SettingRow = { component: named[0] ?? "", field: "env", name: "", value: "" };
   const [rows, setRows] = useState(() => (suggested.length ? suggested : [blank]).map((row, id) => ({ ...row, id })));

@@ -14,6 +14,7 @@ import {
   StatusBadge,
 } from "@/components";
 import { useT as useDeploymentsT } from "@/features/deployments/locales";
+import { describeFailure } from "@/i18n/errors";
 import { formatCommit, formatDuration } from "@/lib/format";
 import { useNow } from "@/lib/hooks";
 import { useT } from "./locales";
@@ -143,7 +144,7 @@ function FailureRow({ deployment }: { deployment: Deployment }) {
         {failure && (
           <>
             <p className="line-clamp-2 text-[13px] wrap-anywhere">
-              <InlineCode text={failure.message} />
+              <InlineCode text={describeFailure(failure)} />
             </p>
             <p className="truncate font-mono text-xs text-danger">
               {[failure.code, failure.component].filter(Boolean).join(" · ")}

@@ -1,4 +1,5 @@
 import type { Schemas } from "@/api/client";
+import { describeFailure } from "@/i18n/errors";
 
 type Provider = Schemas["ProviderState"];
 type Resource = Schemas["ManagedResourceView"];
@@ -92,7 +93,7 @@ export function listIssues(
           kind: "app",
           name,
           status,
-          reason: deployment?.failure?.message ?? "",
+          reason: describeFailure(deployment?.failure),
           to: `/apps/${name}`,
         }),
       ),

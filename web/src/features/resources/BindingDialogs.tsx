@@ -50,7 +50,14 @@ export function BindDialog({ owner, onClose }: { owner: BindingOwner; onClose: (
   };
   async function bind() {
     const run = await unwrap(api.POST("/api/v1/apps/{app}/bindings", { params: { path: { app: names.app } }, body }));
-    track({ run, pending: t("bind.pending", names), done: t("bind.done", names) });
+    track({
+      run,
+      goal: `bind ${names.resource} ${names.app}`,
+      topics: [`name:${names.resource}`, `name:${names.app}`],
+      pending: t("bind.pending", names),
+      done: t("bind.done", names),
+      failed: t("bind.failed", names),
+    });
   }
   return (
     <ConfirmDialog
@@ -160,7 +167,14 @@ export function UnbindDialog({ binding, onClose }: { binding: Binding; onClose: 
   async function unbind() {
     const params = { path: { app, bound: resource }, query: { restore_replaced: restoresReplaced } };
     const run = await unwrap(api.DELETE("/api/v1/apps/{app}/bindings/{bound}", { params }));
-    track({ run, pending: t("unbind.pending", names), done: t("unbind.done", names) });
+    track({
+      run,
+      goal: `bind ${names.resource} ${names.app}`,
+      topics: [`name:${names.resource}`, `name:${names.app}`],
+      pending: t("unbind.pending", names),
+      done: t("unbind.done", names),
+      failed: t("unbind.failed", names),
+    });
   }
   return (
     <ConfirmDialog

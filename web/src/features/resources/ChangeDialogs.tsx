@@ -26,7 +26,15 @@ export function SettingsDialog({ resource, type, onClose }: ResourceDialogProps 
     const { run } = await unwrap(
       api.PATCH("/api/v1/resources/{resource}", { ...selectResource(name), body: { config } }),
     );
-    if (run) track({ run, pending: t("update.pending", { name }), done: t("update.done", { name }) });
+    if (run)
+      track({
+        run,
+        goal: `update ${name}`,
+        topics: ["resources", `name:${name}`],
+        pending: t("update.pending", { name }),
+        done: t("update.done", { name }),
+        failed: t("update.failed", { name }),
+      });
   }
   return (
     <ConfirmDialog
@@ -50,7 +58,14 @@ export function RotateDialog({ resource: { id: name, bound_apps }, onClose }: Re
   const track = useTrackRun();
   async function rotate() {
     const run = await unwrap(api.POST("/api/v1/resources/{resource}/rotate", selectResource(name)));
-    track({ run, pending: t("rotate.pending", { name }), done: t("rotate.done", { name }) });
+    track({
+      run,
+      goal: `rotate ${name}`,
+      topics: ["resources", `name:${name}`],
+      pending: t("rotate.pending", { name }),
+      done: t("rotate.done", { name }),
+      failed: t("rotate.failed", { name }),
+    });
   }
   return (
     <ConfirmDialog
@@ -78,7 +93,15 @@ export function DeleteResourceDialog({ resource, onClose }: ResourceDialogProps)
   async function remove() {
     const params = { path: { resource: name }, query: { keep_data: !deletesData } };
     const { run } = await unwrap(api.DELETE("/api/v1/resources/{resource}", { params }));
-    if (run) track({ run, pending: t("delete.pending", { name }), done: t("delete.done", { name }) });
+    if (run)
+      track({
+        run,
+        goal: `delete ${name}`,
+        topics: ["resources", `name:${name}`],
+        pending: t("delete.pending", { name }),
+        done: t("delete.done", { name }),
+        failed: t("delete.failed", { name }),
+      });
     else toast.success(t("delete.done", { name }));
     await navigate("/resources");
   }

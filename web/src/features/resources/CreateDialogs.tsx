@@ -52,7 +52,15 @@ export function CreateResourceDialog({ onClose }: { onClose: () => void }) {
   async function create() {
     const body = { id, type: typeName, config, placement, reuse_data: reusesData };
     const { run } = await unwrap(api.POST("/api/v1/resources", { body }));
-    if (run) track({ run, pending: t("create.pending", { name: id }), done: t("create.done", { name: id }) });
+    if (run)
+      track({
+        run,
+        goal: `create ${id}`,
+        topics: ["resources", `name:${id}`],
+        pending: t("create.pending", { name: id }),
+        done: t("create.done", { name: id }),
+        failed: t("create.failed", { name: id }),
+      });
     refreshResources();
   }
   return (

@@ -22,6 +22,7 @@ import {
 } from "@/components";
 import { BackupsCard } from "@/features/backups/BackupsCard";
 import { MissingBackups } from "@/features/backups/MissingBackups";
+import { useQueryParam } from "@/lib/hooks";
 import { BindingsCard } from "./BindingsCard";
 import { DeleteResourceDialog, RotateDialog, SettingsDialog } from "./ChangeDialogs";
 import { ConnectionCard } from "./ConnectionCard";
@@ -75,7 +76,7 @@ function ResourceDetails({ resource }: { resource: Resource }) {
         description={kind === "external" ? t("register.effect") : type && <InlineCode text={type.description} />}
         actions={<ResourceActions resource={resource} />}
       />
-      <RunNotices />
+      <RunNotices topic={`name:${id}`} />
       {message && <Alert tone={isFaulty ? "danger" : "info"} title={<InlineCode text={message} />} />}
       {resource.is_configured && <Alert title={<InlineCode text={t("configured")} />} />}
       {type?.has_data && ["ready", "unhealthy", "stopped"].includes(status) && (
@@ -110,7 +111,9 @@ function ResourceActions({ resource }: { resource: Resource }) {
   const can = useCan();
   const t = useT();
   const type = useResourceType(resource);
-  const [dialog, setDialog] = useState<"settings" | "rotate" | "delete">();
+  const [dialog, setDialog] = useState<"rotate" | "delete">();
+  // The next step of an error links to this dialog.
+  const [settings, setSettings] = useQueryParam("settings");
   const props = { resource, onClose: () => setDialog(undefined) };
   const { id, kind, status, provider_id } = resource;
   const isDeployed = kind === "template" && !!provider_id;
@@ -127,7 +130,7 @@ function ResourceActions({ resource }: { resource: Resource }) {
         </Button>
       )}
       {type && isConfigurable && can("resource.configure") && (
-        <Button disabled={isChanging} onClick={() => setDialog("settings")}>
+        <Button disabled={isChanging} onClick={() => setSettings("open")}>
           <SlidersHorizontal />
           {t("update.label")}
         </Button>
@@ -152,7 +155,9 @@ function ResourceActions({ resource }: { resource: Resource }) {
           {t("delete.label")}
         </Button>
       )}
-      {dialog === "settings" && type && <SettingsDialog type={type} {...props} />}
+      {settings && type && isConfigurable && can("resource.configure") && (
+        <SettingsDialog type={type} resource={resource} onClose={() => setSettings("")} />
+      )}
       {dialog === "rotate" && <RotateDialog {...props} />}
       {dialog === "delete" && <DeleteResourceDialog {...props} />}
     </>

@@ -44,7 +44,7 @@ export default function ResourcesPage() {
   return (
     <Page>
       <PageHeader title={t("title")} description={t("description")} actions={actions} />
-      <RunNotices />
+      <RunNotices topic="resources" />
       <Card>
         <QueryState query={query}>
           {(resources) =>

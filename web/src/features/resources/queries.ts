@@ -1,6 +1,7 @@
 import { queryOptions, useQuery } from "@tanstack/react-query";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { queryClient } from "@/api/queries";
+import { forgetFailures } from "@/components/RunNotices";
 
 export type Resource = Schemas["ManagedResourceView"];
 export type ResourceType = Schemas["ResourceTypeView"];
@@ -9,7 +10,7 @@ export type Binding = Schemas["BindingStatus"];
 /** All managed resources. */
 export const resourcesQuery = queryOptions({
   queryKey: ["resources", "list"],
-  queryFn: async () => (await unwrap(api.GET("/api/v1/resources"))).resources,
+  queryFn: async () => (await unwrap(api.GET("/api/v1/resources"))).resources.map(settleCreation),
 });
 
 /** The types of resources. They change only when the node restarts. */
@@ -29,7 +30,7 @@ export const appsQuery = queryOptions({
 export function resourceQuery(name: string) {
   return queryOptions({
     queryKey: ["resources", "one", name],
-    queryFn: () => unwrap(api.GET("/api/v1/resources/{resource}", selectResource(name))),
+    queryFn: () => unwrap(api.GET("/api/v1/resources/{resource}", selectResource(name))).then(settleCreation),
   });
 }
 
@@ -78,4 +79,10 @@ export function selectResource(name: string) {
 /** Load the resources again, so that a request's effect shows without waiting for a live update. */
 export function refreshResources(): void {
   void queryClient.invalidateQueries({ queryKey: ["resources"] });
+}
+
+/** End the notice of a failed creation once the resource is ready, whoever has repaired it. */
+function settleCreation(resource: Resource): Resource {
+  if (resource.status === "ready") forgetFailures(`create ${resource.id}`);
+  return resource;
 }

@@ -13,6 +13,7 @@ import {
   RelativeTime,
   Skeleton,
 } from "@/components";
+import { describeFailure } from "@/i18n/errors";
 import { useT } from "./locales";
 import { providersQuery, taskQuery } from "./queries";
 import { formatGrants, RunTime, StateBadge, TaskBadge, TaskSummary } from "./TaskParts";
@@ -48,7 +49,7 @@ export function AttemptsCard({ task, badge }: { task: Pick<Task, "attempts" | "f
             </p>
             {attempt.error && attempt.outcome !== "stopped" && (
               <p className="text-xs wrap-anywhere">
-                <InlineCode text={attempt.error.message} />
+                <InlineCode text={describeFailure(attempt.error)} />
               </p>
             )}
           </li>

@@ -1,6 +1,7 @@
 /** What the pages derive from a task. */
 
 import type { Schemas } from "@/api/client";
+import { describeFailure } from "@/i18n/errors";
 import { quoteArgument } from "@/lib/cli";
 
 export type Task = Schemas["Task"];
@@ -67,5 +68,5 @@ export function getRepeatableSpec({ spec, inputs }: Task): TaskSpec {
 
 /** Return why a task waits, what hinders it, or why it did not succeed. */
 export function getReason(task: Task): string {
-  return task.error?.message ?? task.message;
+  return describeFailure(task.error) || task.message;
 }

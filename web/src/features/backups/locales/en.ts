@@ -64,6 +64,7 @@ export const en = {
     effect: "Deployments are refused until the backup has ended.",
     submit: "Back up",
     pending: "Backing up {{name}}…",
+    failed: "Could not back up {{name}}",
     done: "Backed up {{name}}",
   },
   verify: {
@@ -72,6 +73,7 @@ export const en = {
     title: "Verify backup {{id}}?",
     effect: "It is restored next to {{name}}, whose data is not touched. The provider needs space for a second copy.",
     pending: "Verifying backup {{id}}…",
+    failed: "Could not verify backup {{id}}",
     done: "Checked backup {{id}}",
   },
   restore: {
@@ -93,6 +95,7 @@ export const en = {
       "This creates {{name}}. Restored schedules and triggers stay paused; the backup’s details say how to resume them.",
     missing: "The project has no application {{name}}. Deploy the same repository under this name first.",
     pending: "Restoring {{name}}…",
+    failed: "Could not restore {{name}}",
     done: "Restored {{name}}",
   },
   delete: {

@@ -67,6 +67,7 @@ export const zh: Translation<typeof en> = {
     effect: "备份结束之前，部署请求会被拒绝。",
     submit: "备份",
     pending: "正在备份 {{name}}…",
+    failed: "未能备份 {{name}}",
     done: "已备份 {{name}}",
   },
   verify: {
@@ -75,6 +76,7 @@ export const zh: Translation<typeof en> = {
     title: "验证备份 {{id}}？",
     effect: "备份将恢复到 {{name}} 旁的临时位置，不会改动其数据。算力资源需要有空间存放第二份副本。",
     pending: "正在验证备份 {{id}}…",
+    failed: "未能验证备份 {{id}}",
     done: "已检查备份 {{id}}",
   },
   restore: {
@@ -94,6 +96,7 @@ export const zh: Translation<typeof en> = {
     creates: "这将创建 {{name}}。恢复的计划和触发器保持暂停；备份详情中说明了如何重新启用。",
     missing: "项目中没有应用 {{name}}。请先以此名称部署同一仓库。",
     pending: "正在恢复 {{name}}…",
+    failed: "未能恢复 {{name}}",
     done: "已恢复 {{name}}",
   },
   delete: {

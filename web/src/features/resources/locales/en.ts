@@ -38,6 +38,7 @@ export const en = {
     label: "Create resource",
     reuseData: "Start with the data of a deleted resource of this name",
     pending: "Creating {{name}}…",
+    failed: "Could not create {{name}}",
     done: "Created {{name}}",
   },
   register: {
@@ -55,6 +56,7 @@ export const en = {
     submit: "Apply",
     redeploy: "Deploy again",
     pending: "Updating {{name}}…",
+    failed: "Could not update {{name}}",
     done: "Updated {{name}}",
   },
   connection: {
@@ -79,6 +81,7 @@ export const en = {
     effect: "The old password stops working at once, and the server restarts. This cannot be canceled.",
     restarts: "These applications restart one at a time, and cannot connect until they have: {{names}}",
     pending: "Rotating the password of {{name}}…",
+    failed: "Could not rotate the password of {{name}}",
     done: "Rotated the password of {{name}}",
   },
   delete: {
@@ -94,6 +97,7 @@ export const en = {
     dataEffect: "Its server and all its data are deleted. This cannot be undone, except from a backup.",
     bound: "Unbind it from these applications first: {{names}}",
     pending: "Deleting {{name}}…",
+    failed: "Could not delete {{name}}",
     done: "Deleted {{name}}",
   },
   bindings: "Bindings",
@@ -128,6 +132,7 @@ export const en = {
     copyWarning: "All data in {{resource}} is replaced after a backup, and {{app}} is unavailable during the copy.",
     submit: "Bind",
     pending: "Binding {{resource}} to {{app}}…",
+    failed: "Could not bind {{resource}} to {{app}}",
     done: "Bound {{resource}} to {{app}}",
   },
   unbind: {
@@ -138,6 +143,7 @@ export const en = {
       "The application is deployed without its variables. If it does not start, the binding stays. No data is deleted.",
     restore: "Run {{name}} again, with its old data",
     pending: "Unbinding {{resource}} from {{app}}…",
+    failed: "Could not unbind {{resource}} from {{app}}",
     done: "Unbound {{resource}} from {{app}}",
   },
   emptyAction: "Create a database",

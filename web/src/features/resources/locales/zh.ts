@@ -41,6 +41,7 @@ export const zh: Translation<typeof en> = {
     label: "创建托管资源",
     reuseData: "使用已删除的同名托管资源留下的数据",
     pending: "正在创建 {{name}}…",
+    failed: "未能创建 {{name}}",
     done: "已创建 {{name}}",
   },
   register: {
@@ -58,6 +59,7 @@ export const zh: Translation<typeof en> = {
     submit: "应用更改",
     redeploy: "重新部署",
     pending: "正在更新 {{name}}…",
+    failed: "未能更新 {{name}}",
     done: "已更新 {{name}}",
   },
   connection: {
@@ -82,6 +84,7 @@ export const zh: Translation<typeof en> = {
     effect: "旧密码会立即失效，服务器将重启。此操作无法取消。",
     restarts: "以下应用将依次重启，重启前无法连接：{{names}}",
     pending: "正在轮换 {{name}} 的密码…",
+    failed: "未能轮换 {{name}} 的密码",
     done: "已轮换 {{name}} 的密码",
   },
   delete: {
@@ -97,6 +100,7 @@ export const zh: Translation<typeof en> = {
     dataEffect: "其服务器和全部数据将被删除，之后只能从备份恢复。",
     bound: "请先解除与以下应用的绑定：{{names}}",
     pending: "正在删除 {{name}}…",
+    failed: "未能删除 {{name}}",
     done: "已删除 {{name}}",
   },
   bindings: "绑定",
@@ -130,6 +134,7 @@ export const zh: Translation<typeof en> = {
     copyWarning: "{{resource}} 中的全部数据将在备份后被替换，复制期间 {{app}} 不可用。",
     submit: "绑定",
     pending: "正在将 {{resource}} 绑定到 {{app}}…",
+    failed: "未能将 {{resource}} 绑定到 {{app}}",
     done: "已将 {{resource}} 绑定到 {{app}}",
   },
   unbind: {
@@ -139,6 +144,7 @@ export const zh: Translation<typeof en> = {
     effect: "应用将在没有这些变量的情况下重新部署。如果无法启动，绑定会保留。不会删除任何数据。",
     restore: "使用旧数据重新运行 {{name}}",
     pending: "正在解除 {{resource}} 与 {{app}} 的绑定…",
+    failed: "未能解除 {{resource}} 与 {{app}} 的绑定",
     done: "已解除 {{resource}} 与 {{app}} 的绑定",
   },
   emptyAction: "创建数据库",
