@@ -270,7 +270,7 @@ def test_external_store_is_registered_without_showing_its_password(
     assert list_controls(page) == {"删除", "绑定到应用"}
     click(page, "删除")
     confirm(page, "删除 vectors？", "删除")
-    expect(page.get_by_role("heading", level=1)).to_have_text("托管资源")
+    expect(page.get_by_role("heading", level=1)).to_have_text("数据库与存储")
     assert node.api("GET", "/api/v1/resources/vectors").status_code == 404
 
 
@@ -346,7 +346,7 @@ def test_each_role_is_offered_only_its_actions(own_node: NodeProcess, open_page:
     with run_backend() as backend:
         node.ok("--project", "vision", "services", "create", "model", backend.url)
         additions = (
-            set(),
+            {"Copy"},
             {"Change settings", "Bind to an application", "Back up now", "Verify"}
             | {"Call", "Edit", "Remove", "Edit configuration"},
             {"Rotate password", "Delete", "Restore"},
