@@ -10,8 +10,6 @@ from iarnet.analysis.declarations.interpolation import VariableInterpolator, get
 from iarnet.errors import InvalidInput
 from iarnet.models.variables import VARIABLE_NAME_PATTERN
 
-# In characters. Without a limit, each line of `A=$A$A` would double the memory that is needed.
-_MAX_EXPANSION = 10_000_000
 _LITERAL_HINT = "To keep a literal $, put the value in single quotes."
 
 
@@ -24,7 +22,7 @@ def parse_env_file(text: str, source: str, *, earlier: Mapping[str, str] | None 
         InvalidInput: A line is invalid. The location is `source` and the line number.
     """
     found = dict(earlier or {})
-    expansion, longest = 0, max(map(len, found.values()), default=0)
+    interpolator = VariableInterpolator(found)
     for binding in parse_stream(StringIO(text)):
         where = f"{source}:{get_binding_line(binding)}"
         if binding.key is None and not binding.error:
@@ -37,11 +35,8 @@ def parse_env_file(text: str, source: str, *, earlier: Mapping[str, str] | None 
             raise InvalidInput("The variable name is invalid.", where=where, hint=hint)
         value, missing = binding.value, dict[str, str | None]()
         if not is_single_quoted(binding):
-            expansion += value.count("$") * max(longest, len(value))
-            if expansion > _MAX_EXPANSION:
-                raise InvalidInput("The file has too many references to expand.", where=where, hint=_LITERAL_HINT)
-            value = VariableInterpolator(found).interpolate(value, missing)
-        found[binding.key], longest = value, max(longest, len(value))
+            value = interpolator.interpolate(value, missing, where)
+        found[binding.key] = value
         if missing:
             raise InvalidInput(
                 f"The value of {binding.key} refers to a variable that no earlier line sets.",

@@ -9,8 +9,12 @@ from dotenv.parser import Binding, parse_stream
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.yaml_tree import YamlNode, resolve_plain_scalar
+from iarnet.errors import InvalidInput
 
 MAX_NESTING = 10
+_LITERAL_HINT = "To keep a literal $, write $$."
+# In characters. Without a limit, each line of `A=$A$A` would double the memory that is needed.
+_MAX_EXPANSION = 2_000_000
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
 
@@ -49,10 +53,17 @@ class VariableInterpolator:
 
     `missing` maps the name of each unset variable to its first use; a use that requires it takes precedence.
     `samples` names the variables whose values are only examples. They are substituted, but count as missing where a
-    value is required.
+    value is required. The substituted text counts toward the limit of `parent`, if there is one.
     """
 
-    def __init__(self, variables: Mapping[str, str], samples: Collection[str] = ()) -> None:
+    def __init__(
+        self,
+        variables: Mapping[str, str],
+        samples: Collection[str] = (),
+        parent: "VariableInterpolator | None" = None,
+    ) -> None:
+        self._root: VariableInterpolator = parent._root if parent else self
+        self._expansion, self._where = 0, ""
         self._variables = variables
         self.samples = samples
         self.missing: dict[str, UnsetVariable] = {}
@@ -61,7 +72,7 @@ class VariableInterpolator:
         """Return an interpolator that falls back to `variables` and shares `missing` with this one."""
         if not variables:
             return self
-        inner = VariableInterpolator(LayeredVariables(self._variables, variables), self.samples)
+        inner = VariableInterpolator(LayeredVariables(self._variables, variables), self.samples, self)
         inner.missing = self.missing
         return inner
 
@@ -91,22 +102,36 @@ class VariableInterpolator:
     def _scalar(self, node: YamlNode) -> None:
         before = node.raw
         missing: dict[str, str | None] = {}
-        node.raw = self.interpolate(before, missing)
+        node.raw = self.interpolate(before, missing, node.where)
         node.value = resolve_plain_scalar(node.raw) if node.plain else node.raw
         self.record_missing(missing, node.path, node.line)
         is_bare_variable = len(missing) == 1 and not node.raw and re.fullmatch(r"\$(\{[^{}]*\}|\w+)", before)
         if is_bare_variable:
             node.unset = "required" if None not in missing.values() else "optional"
 
-    def interpolate(self, text: str, missing: dict[str, str | None], depth: int = 0) -> str:
-        """Return `text` with variables substituted. Add the unset ones to `missing`, required ones with a message."""
+    def interpolate(self, text: str, missing: dict[str, str | None], where: str) -> str:
+        """Return `text` with variables substituted. Add the unset ones to `missing`, required ones with a message.
+
+        Raises:
+            InvalidInput: All substitutions so far are too long together. The location is `where`.
+        """
+        self._where = where
+        return self._expand(text, missing, 0)
+
+    def _expand(self, text: str, missing: dict[str, str | None], depth: int) -> str:
         parts: list[str] = []
         at = 0
         while (dollar := text.find("$", at)) >= 0:
             parts.append(text[at:dollar])
             replacement, at = self._variable(text, dollar, missing, depth)
             parts.append(replacement)
+            self._count_expansion(len(replacement))
         return "".join([*parts, text[at:]])
+
+    def _count_expansion(self, length: int) -> None:
+        self._root._expansion += length
+        if self._root._expansion > _MAX_EXPANSION:
+            raise InvalidInput("The file has too many references to expand.", where=self._where, hint=_LITERAL_HINT)
 
     def _variable(self, text: str, dollar: int, missing: dict[str, str | None], depth: int) -> tuple[str, int]:
         following = text[dollar + 1 : dollar + 2]
@@ -116,6 +141,7 @@ class VariableInterpolator:
             end = _find_closing_brace(text, dollar + 2)
             if end is not None and depth < MAX_NESTING:
                 return self._braced(text[dollar + 2 : end], missing, depth), end + 1
+            self._count_expansion(len(text) - dollar)  # the next brace scans the same text again
         elif found := _NAME.match(text, dollar + 1):
             return self._value(found[0], missing), found.end()
         return "$", dollar + 1
@@ -131,12 +157,12 @@ class VariableInterpolator:
         value = self._variables.get(found[0])
         is_set = bool(value) if operator[0].startswith(":") else value is not None
         if operator[0].endswith("+"):
-            return self.interpolate(argument, missing, depth + 1) if is_set else ""
+            return self._expand(argument, missing, depth + 1) if is_set else ""
         if is_set and not (operator[0].endswith("?") and found[0] in self.samples):
             return value or ""
         if operator[0].endswith("-"):
-            return self.interpolate(argument, missing, depth + 1)
-        missing[found[0]] = self.interpolate(argument, {}, depth + 1)
+            return self._expand(argument, missing, depth + 1)
+        missing[found[0]] = self._expand(argument, {}, depth + 1)
         return value or ""
 
     def _value(self, name: str, missing: dict[str, str | None]) -> str:
@@ -162,13 +188,13 @@ def read_env_file(
         return None
     found: dict[str, str] = {}
     known = LayeredVariables({} if variables is None else variables, found)
-    interpolator = VariableInterpolator(known, project.samples if project else ())
+    interpolator = VariableInterpolator(known, project.samples if project else (), project)
     for binding in parse_stream(StringIO(text)):
         if binding.key and not binding.error:
             value, missing = binding.value or "", dict[str, str | None]()
-            found[binding.key] = (
-                value if variables is None or is_single_quoted(binding) else interpolator.interpolate(value, missing)
-            )
+            if variables is not None and not is_single_quoted(binding):
+                value = interpolator.interpolate(value, missing, f"{path}:{get_binding_line(binding)}")
+            found[binding.key] = value
             if project:
                 required = {name: message for name, message in missing.items() if message is not None}
                 project.record_missing(required, path, get_binding_line(binding))

@@ -21,7 +21,7 @@ async def test_env_file_is_parsed_and_not_stored(client: httpx.AsyncClient) -> N
     [
         pytest.param("A=1\nhunter2", 2, id="no-value"),
         pytest.param("A=$hunter2", 1, id="unset-reference"),
-        pytest.param("A=hunter2\n" + "A=$A$A\n" * 22, 21, id="exponential"),
+        pytest.param("A=hunter2\n" + "A=$A$A\n" * 22, 19, id="exponential"),
         pytest.param("A=" + "${" * 5000, 1, id="quadratic"),
     ],
 )

@@ -158,3 +158,19 @@ def test_selected_files_replace_the_override(dotenv: str, variables: dict[str, s
 def test_invalid_selection_is_an_error(path: str, problem: str) -> None:
     with pytest.raises(InvalidInput, match=problem):
         analyze_files(PROJECT, COMPOSE_FILE=path)
+
+
+@pytest.mark.parametrize(
+    ("doublings", "line", "where"),
+    [
+        (24, "command: run", ".env:21"),
+        (16, "command: " + "$A" * 100, "compose.yaml:4"),
+        (16, f"env_file: [{', '.join(['more.env'] * 100)}]", "more.env:1"),
+    ],
+    ids=["env-file", "compose-file", "many-env-files"],
+)
+def test_expansion_is_limited(doublings: int, line: str, where: str) -> None:
+    env_files = {".env": "A=x\n" + "A=$A$A\n" * doublings, "more.env": "B=$A\n"}
+    with pytest.raises(InvalidInput, match="too many references") as raised:
+        analyze_files(env_files | {"compose.yaml": service("image: app", line)})
+    assert raised.value.where == where
