@@ -50,6 +50,7 @@ openapi: venv ## rewrite docs/schemas/openapi.json, schema.graphql and the CLI's
 	@.venv/bin/python -m api.openapi docs/schemas/openapi.json
 	@.venv/bin/python tools/setup/client_types.py docs/schemas/openapi.json iarnet/cli/rest
 	@.venv/bin/python -m api.graphql docs/schemas/schema.graphql
+	@.venv/bin/python -m iarnet.analysis.declarations.schema docs/schemas/iarnet.schema.json
 
 web-types: openapi ## the same, then regenerate web/src/api/schema.d.ts from it
 	@$(PYTHON) tools/setup/console.py types

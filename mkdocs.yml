@@ -55,6 +55,7 @@ nav:
           - how-to/beyond-one-machine.md
       - Deploy:
           - how-to/deploy-your-own.md
+          - how-to/declare-an-application.md
           - how-to/private-repositories.md
           - how-to/environment-variables.md
           - how-to/configure-a-build.md
@@ -139,6 +140,7 @@ nav:
       - glossary.md
       - cli.md
       - configuration.md
+      - iarnet-yaml.md
       - compose.md
       - tasks.md
       - kubernetes.md

@@ -15,11 +15,12 @@ from activities.open_runs import describe_run, is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.data.backups.fence import describe_incomplete
 from iarnet.errors import ChangeInProgress, ConfirmationRequired, Conflict, ProviderError, VolumeUnavailable
-from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR, list_role_actions
 from iarnet.models.app import AppEvent
 from iarnet.models.base import Value
 from iarnet.models.change_lock import ConflictPolicy, Initiator, change_workflow_id
 from iarnet.models.move import MOVE_WORKFLOW
+from iarnet.models.setting_change import SETTING_ACTIONS
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
 from iarnet.store.base import Clock, Store
@@ -29,6 +30,11 @@ _PREEMPTIBLE_TYPES = ("DeployApp", "DeployResource", MOVE_WORKFLOW)
 _REQUESTER_MEMO_KEY = "asker"
 _RPC_TIMEOUT = timedelta(seconds=10)
 _CLOSE_TIMEOUT_S = 5.0
+_AUTOMATIC_REQUEST = {
+    "may_add_capabilities": False,
+    "denied_actions": tuple(sorted(SETTING_ACTIONS - list_role_actions("deployer", in_all_projects=False))),
+    "keep_containers": True,
+}
 
 
 @dataclass(frozen=True)
@@ -65,7 +71,7 @@ class ChangeStarter:
         if initiator == "system":
             await check_automatic_change(self.store, self.providers, app, self.clock, is_stop=cause == "stop")
             if isinstance(request, ChangeRequest):
-                request = request.model_copy(update={"may_add_capabilities": False, "keep_containers": True})
+                request = request.model_copy(update=_AUTOMATIC_REQUEST)
         policy = WorkflowIDConflictPolicy.FAIL
         while True:
             try:

@@ -27,13 +27,16 @@ from iarnet.apps.prepare.revisions import RevisionResolver, TargetRevision
 from iarnet.apps.prepare.rollouts import RolloutPlanner
 from iarnet.apps.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from iarnet.apps.prepare.written_files import WrittenFileReviewer
+from iarnet.apps.settings.planner import SettingsPlan, SettingsPlanner
 from iarnet.data.backups.fence import require_complete_volumes
 from iarnet.data.bindings.revisions import describe_unmatched_bindings
 from iarnet.data.bindings.status import find_volume_provider
 from iarnet.errors import (
     AlreadyExists,
+    Conflict,
     IarnetError,
     InsufficientCapacity,
+    MissingVariable,
     PayloadTooLarge,
     ProviderUnavailable,
     StopUnconfirmed,
@@ -119,7 +122,9 @@ class PlanningActivities:
         *,
         preview_domains: PreviewDomains | None = None,
         retention: RetentionPolicy | None = None,
+        settings: SettingsPlanner | None = None,
     ) -> None:
+        self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
         self._preview_domains = preview_domains
         self._contexts = contexts or PlacementContexts(store, node)
@@ -138,6 +143,8 @@ class PlanningActivities:
     async def prepare_change(self, prepare: PrepareChangeInput) -> Plan | None:
         """Plan a change, reserve its capacity and ports, and store the plan. A dry run writes nothing.
 
+        A plan with early changes of settings is a dry run too. The caller applies them, and asks again.
+
         Returns:
             The plan, or None if this is not the change's controlling node, which has its sources and providers.
 
@@ -153,9 +160,17 @@ class PlanningActivities:
             unconfirmed = await check_volume_locations(self._store, self._providers, app, dry_run=prepare.dry_run)
             snapshot = await load_app_snapshot(self._store, self._providers, self._owner, app)
             require_reachable_pins(prepare.pins, snapshot.states)
+            settings = await self._settings.plan(prepare, snapshot) if self._settings else SettingsPlan(snapshot)
+            if any((each.section, each.action) == ("bindings", "remove") for each in settings.changes):
+                # Stable instances would keep running without their path to the resource.
+                request = prepare.request.model_copy(update={"skip_rollout": True})
+                prepare = prepare.model_copy(update={"request": request})
+            snapshot, requested = settings.snapshot, prepare
+            if _awaits_settings(prepare, settings):
+                prepare = prepare.model_copy(update={"dry_run": True})
             rollouts = RolloutPlanner(self._store, prepare, snapshot, await self._store.rollouts.get_open(app))
             prepare = rollouts.prepare
-            target = await self._revisions.resolve_target(prepare) if prepare.kind == "deploy" else None
+            target = await self._resolve_target(prepare, requested, settings) if prepare.kind == "deploy" else None
             async with self._revert_if_refused(prepare, target):
                 if target:
                     await self._revisions.check_privileges(prepare, target.revision)
@@ -169,6 +184,7 @@ class PlanningActivities:
                     plan = await self._plan_teardown(prepare, snapshot)
                 plan = await self._files.review(prepare, plan, target.revision if target else None, snapshot.actual)
                 plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
+                plan = _add_settings(plan, prepare, settings)
                 _check_size(plan)
             if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
                 await self._revisions.save_target(target, prepare.request)
@@ -191,6 +207,16 @@ class PlanningActivities:
             leases = [lease for c in latest.components for lease in selection_leases(request, c, placement, until)]
             await self._reserve(leases, snapshot)
         return placement
+
+    async def _resolve_target(
+        self, prepare: PrepareChangeInput, requested: PrepareChangeInput, settings: SettingsPlan
+    ) -> TargetRevision:
+        try:
+            return await self._revisions.resolve_target(prepare, settings.bindings)
+        except MissingVariable:
+            if prepare.dry_run and not requested.dry_run:  # fails too, but keeps the required values that were given
+                await self._revisions.resolve_target(requested, settings.bindings)
+            raise
 
     @asynccontextmanager
     async def _revert_if_refused(
@@ -404,8 +430,10 @@ class PlanningActivities:
         architectures = await find_image_architectures(self._images, revision, candidates)
         constraints = [component.placement for component in revision.components if component.placement]
         context = await self._contexts.load_for_app(revision.app, constraints)
-        mounted = [each.binding.resource for each in revision.bindings if each.binding.mount]
+        mounted = {each.binding.resource for each in revision.bindings if each.binding.mount}
+        mounted -= {*snapshot.new_resources}
         locations = {name: id for name in mounted if (id := await find_volume_provider(self._store, name))}
+        locations |= dict.fromkeys(snapshot.new_resources, "")
         return RevisionPlacer(request, revision, snapshot, candidates, architectures, context, locations)
 
     async def _require_pools(self, revision: Revision) -> None:
@@ -472,7 +500,8 @@ class PlanningActivities:
         snapshot: AppStateSnapshot,
         scope: set[str] | None,
     ) -> NetworkPlan:
-        domains = await self._store.domains.list(prepare.request.app)
+        # A preview has just received its domains.
+        domains = await self._store.domains.list(revision.app) if snapshot.is_preview else snapshot.domains
         own = (s.info.id for s in self._candidate_providers(snapshot) if s.info.origin == "internal")
         used = [snapshot.states[id].info.capabilities for id in placement.provider_ids]
         https_port = _INGRESS_HTTPS_PORT if len(used) == 1 and used[0].native_services else self._https_port
@@ -503,6 +532,27 @@ class PlanningActivities:
         leases = await self._store.ledger.reserve(reservations, limits, cpu_limited)
         fault_injection.crash_if_fault_armed("capacity.reserved")
         return leases
+
+
+def _awaits_settings(prepare: PrepareChangeInput, settings: SettingsPlan) -> bool:
+    early = next((each for each in settings.changes if each.is_early), None)
+    if early and prepare.applied:
+        hint = f"Run `iarnet retry {prepare.request.app}`."
+        raise Conflict(f"A command has changed {early.key} during the deployment.", where=early.location, hint=hint)
+    return early is not None
+
+
+def _add_settings(plan: Plan, prepare: PrepareChangeInput, settings: SettingsPlan) -> Plan:
+    changes = (*prepare.applied, *settings.changes)
+    lasting = (
+        IrreversibleEffect(component=each.name, description=f"the {each.action}d resource {each.name}")
+        for each in changes
+        if each.section == "resources" and each.is_early
+    )
+    effects = (*plan.irreversible_effects, *lasting)
+    return plan.model_copy(
+        update={"settings": changes, "declared": settings.declared, "irreversible_effects": effects}
+    )
 
 
 def _deletes_data(prepare: PrepareChangeInput) -> bool:

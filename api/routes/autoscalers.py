@@ -10,7 +10,7 @@ from api.errors import error_responses
 from api.permissions import require
 from api.validation.reference_checks import check_component_exists
 from api.validation.resource_apps import ORDINARY_APP
-from iarnet.apps.autoscaling.replicas import find_scaling_obstacle
+from iarnet.apps.autoscaling.replicas import require_counted_requests, require_scalable
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.autoscaler import Autoscaler, AutoscalerStatus, ScalingPolicy
 from iarnet.models.base import AppName, ComponentName, Value
@@ -100,14 +100,9 @@ async def _check_scalable(store: Store, app: str, name: str, policy: ScalingPoli
     if revision is None:
         raise Conflict(f"Application {app!r} has never run.", where=app, hint=f"Run `iarnet deploy {app}` first.")
     check_component_exists(revision, name)
-    component, where = revision.get_component(name), f"{app}/{name}"
-    if component and (obstacle := find_scaling_obstacle(component, policy)):
-        hint = "Autoscale a stateless component, by a metric that it has."
-        raise Conflict(f"{where} cannot be autoscaled, because it {obstacle}.", where=where, hint=hint)
-    services = [each for each in await store.traffic.list_services(app) if each.component == name]
-    if policy.requests_per_s and (not services or any(each.is_native for each in services)):
-        hint = "Scale by CPU or memory. Requests are counted only while a component runs behind the Envoy gateway."
-        raise Conflict(f"The requests to {where} are not counted.", where="requests_per_s", hint=hint)
+    if component := revision.get_component(name):
+        require_scalable(app, component, policy)
+    require_counted_requests(app, name, policy, await store.traffic.list_services(app))
 
 
 def _describe(autoscaler: Autoscaler) -> AutoscalerView:

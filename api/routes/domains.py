@@ -18,13 +18,14 @@ from api.routes.gateway_updates import (
     require_gateway,
 )
 from api.schemas.requests import CreateDomainBody, DomainBody, NormalizedDomainName
-from api.validation.routes import load_components, resolve_route_port
-from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options, check_domain_redirect
+from api.validation.routes import load_components
+from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options
 from iarnet.errors import AlreadyExists, Forbidden, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import is_served_natively
+from iarnet.traffic.validation import check_domain_redirect, resolve_route_port
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 
@@ -130,7 +131,7 @@ async def _save_domain(
         raise InvalidInput(message, where="app", hint="Use a published port, or deploy it anew on this node.")
     has_uploaded = stored is not None and before is not None and before.certificate == "uploaded"
     check_certificate_options(body, host, has_uploaded=has_uploaded)
-    await check_domain_redirect(context.store.domains, host, body.redirect_to)
+    check_domain_redirect(await context.store.domains.list(), host, body.redirect_to)
     components = await load_components(context.store, body.app)
     port = resolve_route_port(components, body.component, body.port, "component")
     certificate = _parse_uploaded_certificate(context, body, host)

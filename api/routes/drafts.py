@@ -6,6 +6,7 @@ from fastapi import APIRouter, Depends
 from pydantic import Field
 
 from activities.errors import to_deployment_failure
+from api.access import authorize
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
@@ -19,7 +20,8 @@ from iarnet.analysis.service.base import is_analysis_current
 from iarnet.analysis.service.cache import find_analysis
 from iarnet.analysis.service.removals import check_removals
 from iarnet.analysis.service_catalog import BACKING_SERVICES
-from iarnet.analysis.yaml_export import export_iarnet_yaml
+from iarnet.analysis.yaml_export import export_iarnet_yaml, export_settings
+from iarnet.data.configuration.reader import read_configuration
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -29,6 +31,7 @@ from iarnet.errors import (
     NothingToRun,
     PrerequisiteMissing,
 )
+from iarnet.models.access import Action, Principal, Resource
 from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence, format_location
 from iarnet.models.app import AppOverrides
 from iarnet.models.base import AppName, Value
@@ -36,7 +39,7 @@ from iarnet.models.component import Component, ComponentKind
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.edge import Edge
 from iarnet.models.source import SourceSnapshot
-from iarnet.models.variables import get_analysis_variables
+from iarnet.models.variables import ALL_COMPONENTS, get_analysis_variables
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest
 from iarnet.planning.dependency_graph import topological_order
 from iarnet.planning.desired_state import check_has_components, check_required_variables, validate_component
@@ -45,6 +48,15 @@ from iarnet.planning.override_merge import merge_overrides
 router = APIRouter(prefix="/api/v1", tags=["analysis"])
 
 _ERRORS = error_responses(NotFound, Conflict, InvalidComponent, NothingToRun, MissingVariable, PrerequisiteMissing)
+_READ_ACTIONS: dict[str, Action] = {
+    "resources": "resource.read",
+    "bindings": "resource.read",
+    "domains": "traffic.read",
+    "routes": "traffic.read",
+    "firewall_rules": "firewall.read",
+    "alert_rules": "alert.read",
+    "backup_schedule": "backup.read",
+}
 
 
 class DraftBody(Value):
@@ -165,14 +177,34 @@ async def preview_draft(
 async def export_draft(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DraftBody = DraftBody()
 ) -> ExportedDraft:
-    """Return the components with overrides applied as an `iarnet.yaml`, without the values of secrets."""
+    """Return the components with overrides applied, and the settings, as an `iarnet.yaml` without secret values.
+
+    Components are left out if the repository's other files describe them exactly and this file could not. Each
+    section of the settings needs the permission to read it.
+    """
     source, detected, overrides = await _load_inputs(context, starter, runs, app, body)
     check_required_variables(app, detected.compose_variables.missing)
     analysis = apply_overrides(detected, overrides)
     check_has_components(app, analysis.components)
     content, notes = export_iarnet_yaml(analysis, overrides)
     notes += await _verify_export(context, source, content, analysis, overrides)
-    return ExportedDraft(content=content, notes=notes)
+    settings, setting_notes = await _export_settings(context, starter.principal, app)
+    keys = sorted(overrides.values | overrides.secrets)
+    is_declared = any(each.detector == "iarnet.yaml" for each in detected.evidence)
+    if settings and notes and not is_declared and all(key.startswith(f"{ALL_COMPONENTS}.") for key in keys):
+        content = "# The components are detected from the repository's other files.\n"
+        notes = (f"The file does not replace these overrides, so keep them: {', '.join(keys)}.",) if keys else ()
+    return ExportedDraft(content=content + settings, notes=notes + setting_notes)
+
+
+async def _export_settings(context: ApiContext, principal: Principal, app: str) -> tuple[str, tuple[str, ...]]:
+    # The settings in a file apply to the base application, from whichever environment it was exported.
+    link, project = await context.store.environments.find(app), (await context.store.apps.get(app)).project
+    configuration = await read_configuration(context.store, link.base if link and link.parent else app)
+    for key in configuration.list_entries():
+        action = _READ_ACTIONS.get(key.partition(".")[0], "app.read")
+        authorize(principal, action, Resource(kind="app", name=app, project=project))
+    return export_settings(configuration)
 
 
 async def _verify_export(

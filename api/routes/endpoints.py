@@ -22,7 +22,6 @@ from api.validation.routes import (
     authorize_external_address,
     check_external_address,
     load_components,
-    require_component,
 )
 from api.views.traffic import EXTERNAL_ENDPOINT_PREFIX, EndpointView, build_endpoint_views
 from iarnet.errors import (
@@ -39,6 +38,7 @@ from iarnet.planning.desired_state import join_component_name
 from iarnet.store.base import Store
 from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.validation import require_component
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 

@@ -12,13 +12,14 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, authorize_resource, require
 from api.validation.resource_apps import require_not_upgrading
-from api.validation.routes import load_components, require_component
-from iarnet.errors import AlreadyExists, Conflict, InvalidComponent, InvalidInput, NotFound
+from api.validation.routes import load_components
+from iarnet.errors import AlreadyExists, Conflict, InvalidComponent, NotFound
 from iarnet.models.access import Resource
 from iarnet.models.base import AppName, Value
 from iarnet.models.firewall import RULE_ID_PATTERN, FirewallRule, FirewallRuleSpec
 from iarnet.store.base import Store
 from iarnet.traffic.firewall.status import AppFirewall, FirewallRuleStatus, load_app_firewall
+from iarnet.traffic.validation import resolve_rule_subject
 
 router = APIRouter(prefix="/api/v1/apps/{app}/firewall", tags=["firewall"])
 
@@ -84,7 +85,7 @@ async def add_rule(
         await authorize_resource(request, "firewall.write", Resource(kind="app", name=body.source_app))
         await store.apps.get(body.source_app)
         await require_not_upgrading(store, app)
-    spec = await _resolve_subject(store, app, body)
+    spec = resolve_rule_subject(await load_components(store, app) if body.component else {}, app, body)
     rule = FirewallRule(
         **dict(spec), id=spec.derive_id(), app=app, created_at=context.clock(), created_by=principal.name
     )
@@ -109,34 +110,6 @@ async def remove_rule(
     await context.store.firewall.delete_rule(app, rule_id)
     firewall = await _wait_until(context.store, app, lambda found: not found.list_holders(rule_id))
     return FirewallRuleRemoval(id=rule_id, pending_providers=firewall.list_holders(rule_id))
-
-
-async def _resolve_subject(store: Store, app: str, spec: FirewallRuleSpec) -> FirewallRuleSpec:
-    """Check a rule's component and port, and fill in the port of an `allow-app` rule.
-
-    Raises:
-        InvalidComponent: The component does not exist.
-        InvalidInput: The port does not exist or is ambiguous, or the application is its own source.
-        Conflict: The application has not been analyzed yet.
-    """
-    if spec.source_app == app:
-        hint = "Name another application. The components of one application already reach each other."
-        raise InvalidInput(f"{app} cannot be the source of its own rule.", where="source_app", hint=hint)
-    if not spec.component:
-        return spec
-    component = require_component(await load_components(store, app), spec.component, "component")
-    ports = sorted({port.port for port in component.ports})
-    if not ports:
-        hint = f"Declare one with `--set {component.name}.port=PORT`, or choose another component."
-        raise InvalidInput(f"{component.name} has no ports.", where="component", hint=hint)
-    hint = f"Choose one of its ports: {', '.join(map(str, ports))}. Host ports are not used in rules."
-    if spec.port and spec.port not in ports:
-        raise InvalidInput(f"{component.name} has no port {spec.port}.", where="port", hint=hint)
-    if spec.kind != "allow-app" or spec.port:
-        return spec
-    if len(ports) > 1:
-        raise InvalidInput(f"{component.name} has several ports.", where="port", hint=hint)
-    return spec.model_copy(update={"port": ports[0]})
 
 
 async def _wait_until(

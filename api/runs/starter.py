@@ -29,6 +29,7 @@ from iarnet.models.drain import REQUEST_MEMO_KEY, DrainRequest, drain_workflow_i
 from iarnet.models.move import MOVE_WORKFLOW, MoveRequest
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.retention import PruneRequest
+from iarnet.models.setting_change import SETTING_ACTIONS
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     ChangeRequest,
@@ -115,7 +116,8 @@ class WorkflowStarter:
         """Add what planning must know about the caller. A stored request that is repeated does not keep its own."""
         project = await self.projects.find_project(Resource(kind="app", name=request.app))
         may_add = self.principal.is_allowed("app.add_capabilities", project)
-        return request.model_copy(update={"may_add_capabilities": may_add})
+        denied = tuple(sorted(each for each in SETTING_ACTIONS if not self.principal.is_allowed(each, project)))
+        return request.model_copy(update={"may_add_capabilities": may_add, "denied_actions": denied})
 
     async def start_exclusive(self, kind: str, request: Any, workflow_id: str) -> RunAccepted:
         """Start a workflow whose ID has the form `VERB.APP`. Raises `ChangeInProgress` if that ID is in use."""

@@ -1,16 +1,16 @@
 """Validation of routes and external endpoints, so that invalid ones never reach the store or the gateway."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_network
 
 from api.views.apps import find_latest_analysis, load_current_revision
-from iarnet.analysis.component_names import did_you_mean
-from iarnet.errors import Conflict, Forbidden, InvalidComponent, InvalidInput
+from iarnet.errors import Conflict, Forbidden, InvalidInput
 from iarnet.models.access import Principal
 from iarnet.models.component import Component
-from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, RouteBackend, Service
+from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
 from iarnet.runtime.ssrf_guard import classify_address, describe_forbidden, extract_embedded_ipv4
 from iarnet.store.base import Store
+from iarnet.traffic.validation import check_duplicate_routes, resolve_route
 
 
 async def validate_route(store: Store, route: Route) -> Route:
@@ -18,20 +18,9 @@ async def validate_route(store: Store, route: Route) -> Route:
 
     Raises `NotFound` (for the application), `InvalidComponent`, `InvalidInput` or `Conflict`.
     """
-    components = await load_components(store, route.app)
-    port = resolve_route_port(components, route.component, route.port, "component")
-    to = tuple(
-        b.model_copy(update={"port": resolve_route_port(components, b.component, b.port, "to")}) for b in route.to
-    )
-    if route.mirror:
-        resolve_route_port(components, route.mirror, 0, "mirror")
-    if not sum(backend.weight for backend in route.to):
-        raise InvalidInput(
-            "The backend weights add up to 0.", where="to", hint="Give at least one backend a positive weight."
-        )
+    found = resolve_route(await load_components(store, route.app), route)
     _check_revisions(route.to, await store.traffic.list_endpoints(route.app))
-    found = route.model_copy(update={"port": port, "to": to})
-    _check_duplicates(found, await store.traffic.list_routes(route.app))
+    check_duplicate_routes(found, await store.traffic.list_routes(route.app))
     return found
 
 
@@ -46,13 +35,6 @@ async def load_components(store: Store, app: str) -> dict[str, Component]:
         hint = f"iarnet deploy {app}"
         raise Conflict(f"Application {app!r} has no components yet.", where=app, hint=hint)
     return {component.name: component for component in source.components}
-
-
-def require_component(components: Mapping[str, Component], name: str, where: str) -> Component:
-    """Return the named component. Raises `InvalidComponent`."""
-    if name not in components:
-        raise InvalidComponent(f"Unknown component {name!r}.", where=where, hint=did_you_mean(name, components))
-    return components[name]
 
 
 def check_external_address(
@@ -84,23 +66,6 @@ def authorize_external_address(principal: Principal, address: IPv4Address | IPv6
         raise Forbidden(message, where="address", hint="Ask an operator of all projects to add the endpoint.")
 
 
-def resolve_route_port(components: Mapping[str, Component], name: str, number: int, where: str) -> int:
-    """Resolve a route's port; 0 means the first HTTP, gRPC or WebSocket port. Raises `InvalidComponent`."""
-    ports = require_component(components, name, where).ports
-    routable = [p.port for p in ports if p.protocol in HTTP_PROTOCOLS]
-    found = next((port for port in routable if number in (0, port)), None)
-    if found is not None:
-        return found
-    protocols = ", ".join(f"port {p.port} is {p.protocol}" for p in ports) or "it has no ports"
-    message = f"Component {name!r} has no routable port" + (f" {number}." if number else ".")
-    hint = (
-        f"Routable ports: {', '.join(map(str, routable))}."
-        if routable
-        else f"Only {', '.join(HTTP_PROTOCOLS)} can be routed; {protocols}."
-    )
-    raise InvalidComponent(message, where=where, hint=hint)
-
-
 def _check_revisions(backends: Iterable[RouteBackend], endpoints: Iterable[Endpoint]) -> None:
     """Reject weighted backends whose revision has no endpoints, because their requests would fail."""
     running = {(e.component, e.revision) for e in endpoints if e.revision}
@@ -115,21 +80,3 @@ def _check_revisions(backends: Iterable[RouteBackend], endpoints: Iterable[Endpo
             else "Deploy it first, or set its weight to 0."
         )
         raise Conflict(message, where="to", hint=hint)
-
-
-def _check_duplicates(route: Route, others: Iterable[Route]) -> None:
-    duplicate = next((o for o in others if o.id != route.id and _overlaps(o, route)), None)
-    if duplicate:
-        hint = f"Remove it first with `iarnet domains routes rm {duplicate.id}`."
-        raise Conflict(f"Route {duplicate.id!r} already matches the same requests.", where=duplicate.id, hint=hint)
-
-
-def _overlaps(one: Route, other: Route) -> bool:
-    """Return whether some request matches both routes with equal specificity."""
-    hosts = set(one.hosts) & set(other.hosts) or not (one.hosts or other.hosts)
-    return bool(hosts) and _conditions(one) == _conditions(other)
-
-
-def _conditions(route: Route) -> tuple[object, ...]:
-    headers = {name.lower(): value for name, value in route.headers.items()}
-    return route.component, route.port, route.path.rstrip("/"), headers, route.cookies

@@ -9,8 +9,7 @@ from pydantic import Field
 from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
-from iarnet.models.domains import Certificate, CertificateKind, Domain, derive_wildcard
-from iarnet.store.interfaces.traffic import DomainRepository
+from iarnet.models.domains import Certificate, CertificateKind, Domain
 
 _EXPIRY_WARNING = timedelta(days=14)
 
@@ -138,33 +137,4 @@ def check_certificate_options(body: DomainBody, host: str, *, has_uploaded: bool
         )
         raise InvalidInput(
             f"ACME can't issue a certificate for the wildcard domain {host}.", where="certificate", hint=hint
-        )
-
-
-async def check_domain_redirect(domains: DomainRepository, host: str, to: str | None) -> None:
-    """Raise `InvalidInput` if the redirect target is a wildcard or would create a loop."""
-    if to is None:
-        return
-    if to.startswith("*."):
-        raise InvalidInput(
-            f"The redirect target {to} is a wildcard.", where="redirect_to", hint="Specify a single domain."
-        )
-    seen, next_ = {host}, to
-    known = {d.host: d for d in await domains.list()}
-    while next_ not in seen:
-        seen.add(next_)
-        domain = known.get(next_) or known.get(derive_wildcard(next_))
-        if domain is None or domain.redirect_to is None:
-            break
-        next_ = domain.redirect_to
-    else:
-        raise InvalidInput(
-            f"Redirecting {host} would create a redirect loop.",
-            where="redirect_to",
-            hint="Redirect to the final domain.",
-        )
-    if host == derive_wildcard(to) and to not in known:
-        hint = f"Add {to} as a separate domain first."
-        raise InvalidInput(
-            f"{to} matches {host}, which would create a redirect loop.", where="redirect_to", hint=hint
         )

@@ -1,4 +1,4 @@
-"""Export of components and their dependencies as an `iarnet.yaml` (docs/schemas/iarnet.schema.json)."""
+"""Export of components and settings as an `iarnet.yaml` (docs/schemas/iarnet.schema.json)."""
 
 import posixpath
 import shlex
@@ -8,9 +8,13 @@ from typing import Any
 import yaml
 
 from iarnet.analysis.declarations.rollout import format_rollout_settings
+from iarnet.analysis.declarations.settings import find_refusal
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
+from iarnet.models.app_configuration import AppConfiguration, dump_entry, nest_entries
 from iarnet.models.component import Component, EnvVar, HealthCheck
+from iarnet.models.domains import DomainSpec
+from iarnet.models.environment import PreviewPolicy
 from iarnet.models.job import DEFAULT_JOB_TIMEOUT_S, JobSchedule
 from iarnet.models.quantity import format_bandwidth, format_milli_units
 from iarnet.models.resources import MIB
@@ -31,7 +35,34 @@ def export_iarnet_yaml(analysis: Analysis, overrides: AppOverrides) -> tuple[str
     """
     components = {c.name: _export_component(c, analysis, overrides) for c in analysis.components}
     notes = tuple(note for c in analysis.components for note in _list_omissions(c))
-    return yaml.safe_dump({"components": components}, sort_keys=False, allow_unicode=True, width=10_000), notes
+    return _dump({"components": components}), notes
+
+
+def export_settings(configuration: AppConfiguration) -> tuple[str, tuple[str, ...]]:
+    """Return the sections of an `iarnet.yaml` that follow its components, and notes on what needs a command."""
+    entries, notes = {}, []
+    for key, entry in configuration.list_entries().items():
+        values = dump_entry(entry)
+        if refusal := find_refusal(entry):
+            notes.append(f"{key} needs a command on another node, because a file cannot {refusal[0]}.")
+            if not (isinstance(entry, PreviewPolicy) or (isinstance(entry, DomainSpec) and not entry.is_wildcard)):
+                continue
+            del values["repositories" if isinstance(entry, PreviewPolicy) else "certificate"]
+        entries[key] = values
+    needed = [
+        f"the resource {b.resource}" for b in configuration.bindings if b.resource not in configuration.resources
+    ]
+    if target := entries.get("backup_schedule", {}).get("target"):
+        needed.append(f"the backup target {target}")
+    notes += [f"On another node, create {each} first. The file only refers to it." for each in needed]
+    for section in ("external_endpoints", "service_configs", "exposed_services", "paused_jobs"):
+        if getattr(configuration, section):
+            notes.append(f"iarnet.yaml cannot express the application's {section.replace('_', ' ')}.")
+    return _dump(nest_entries(entries)) if entries else "", tuple(notes)
+
+
+def _dump(document: Mapping[str, Any]) -> str:
+    return yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=10_000)
 
 
 def _export_component(component: Component, analysis: Analysis, overrides: AppOverrides) -> dict[str, Any]:

@@ -7,7 +7,20 @@ from iarnet.cli.command_groups import Command, Group, OptionsFirst
 
 HELP_SECTIONS = {
     "Start": ("up", "down", "doctor", "login", "logout", "context"),
-    "Every day": ("analyze", "plan", "deploy", "retry", "rollback", "status", "logs", "exec", "scale", "open", "run"),
+    "Every day": (
+        "init",
+        "analyze",
+        "plan",
+        "deploy",
+        "retry",
+        "rollback",
+        "status",
+        "logs",
+        "exec",
+        "scale",
+        "open",
+        "run",
+    ),
     "Applications": ("apps", "deployments", "env", "environments", "domains", "services", "alerts"),
     "Data": ("resources", "volumes", "backups"),
     "Compute": ("tasks", "claims"),
@@ -51,6 +64,12 @@ def _load_context() -> Command:
     return Group(
         "List and select the nodes that you are signed in to.", {**contexts.COMMANDS, "show": login.show_caller}
     )
+
+
+def _load_init() -> Command:
+    from iarnet.cli.commands import init
+
+    return init.write_starter_file
 
 
 def _load_analyze() -> Command:
@@ -618,6 +637,7 @@ COMMANDS = {
     "login": _load_login,
     "logout": _load_logout,
     "context": _load_context,
+    "init": _load_init,
     "analyze": _load_analyze,
     "plan": _load_plan,
     "deploy": _load_deploy,

@@ -8,6 +8,7 @@ from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentPr
 from iarnet.models.domains import CertificateKind
 from iarnet.models.plan import ChangeCause, Operation
 from iarnet.models.provider import ProviderEvent
+from iarnet.models.setting_change import SettingChange
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import DomainName
 from iarnet.models.workflow_io import ChangeRequest
@@ -44,6 +45,7 @@ class PrepareChangeInput(Value):
         pins: The provider of each component that moves, wherever its data is.
         precedes_restore: The plan starts nothing, so the volumes may hold incomplete data.
         may_ask: The change can be refused for lack of a confirmation, because it is no step of a larger one.
+        applied: The early changes of settings, once they are stored.
     """
 
     deployment: Deployment
@@ -56,6 +58,15 @@ class PrepareChangeInput(Value):
     pins: dict[str, str] = {}
     precedes_restore: bool = False
     may_ask: bool = False
+    applied: tuple[SettingChange, ...] = ()
+
+
+class ApplySettingsInput(Value):
+    """Changes of settings from a deployment's plan. `declared`, unless null, then replaces `App.declared`."""
+
+    deployment: Deployment
+    changes: tuple[SettingChange, ...]
+    declared: dict[str, str] | None = None
 
 
 class OperationInput(Value):

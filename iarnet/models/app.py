@@ -45,7 +45,8 @@ class App(Value):
     """An application: a Git source, its overrides and its current state.
 
     `epoch` is incremented by the first activity of each change. `revision` is the running revision, or 0 if there is
-    none. The status is `importing` only during the first import.
+    none. The status is `importing` only during the first import. `declared` has a digest of each setting that
+    `iarnet.yaml` declared in the last successful deployment, or an empty one if a later deployment has created it.
     """
 
     name: AppName
@@ -59,6 +60,7 @@ class App(Value):
     revision: int = 0
     epoch: int = 0
     completed_jobs: dict[str, JobHistory] = {}
+    declared: dict[str, str] = {}
     created_at: Timestamp
     updated_at: Timestamp
 

@@ -11,6 +11,7 @@ from iarnet.models.image import BuildRequest
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement
+from iarnet.models.setting_change import SettingChange
 from iarnet.models.traffic import ServedPort
 from iarnet.models.written_files import FileHandling
 
@@ -109,6 +110,8 @@ class Plan(Value):
     `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
     whose host is its address. `image_pins` has the digest or ID of each component's prebuilt image, where known.
+    `settings` lists how the application's settings differ from its `iarnet.yaml`. `declared` has the digests of the
+    file's entries, unless they are already recorded.
     """
 
     app: AppName
@@ -118,6 +121,8 @@ class Plan(Value):
     cause: ChangeCause
     operations: tuple[Operation, ...] = ()
     kept: tuple[KeptInstance, ...] = ()
+    settings: tuple[SettingChange, ...] = ()
+    declared: dict[str, str] | None = Field(default=None, exclude_if=lambda digests: digests is None)
     placement: Placement = Placement()
     entry_providers: dict[str, str] = {}
     image_pins: dict[str, ImagePin] = {}

@@ -4,6 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
+from iarnet.models.access import Action
 from iarnet.models.app import Promotion
 from iarnet.models.base import AppName, Value, WorkflowRequest
 from iarnet.models.deployment import DeploymentStatus
@@ -84,7 +85,8 @@ class ChangeRequest(WorkflowRequest):
     unreachable provider. A change adds to `refusals` when it plans again because a peer has refused its part.
     `skip_rollout` replaces all components at once, whatever their rollout strategy. `run_jobs` repeats the jobs
     that would be skipped because they have completed before.
-    `may_add_capabilities` is set by the node from the caller's permissions. A caller of Temporal has them all.
+    `may_add_capabilities`, and the `denied_actions` that `iarnet.yaml` may not use, are set by the node from the
+    caller's permissions. A caller of Temporal has them all.
     `promotion` deploys the images of another environment's revision, whose commit `commit` must name.
     The cause `autoscale` deploys a copy of the running `revision` that differs only in the counts of `replicas`.
     `pull` resolves the tags of images and base images again, `no_cache` builds without the build cache, and
@@ -120,6 +122,7 @@ class ChangeRequest(WorkflowRequest):
     no_cache: bool = False
     force_recreate: bool = False
     may_add_capabilities: bool = True
+    denied_actions: tuple[Action, ...] = ()
     promotion: Promotion | None = None
     request_id: str = ""
 

@@ -44,7 +44,8 @@ def constrain_demand(demand: PlacementDemand, revision: Revision, locations: Map
     Args:
         demand: The component's demand, already pinned to its own data.
         revision: The component's revision.
-        locations: The ID of the provider that has each mounted resource's volume, by resource name.
+        locations: The ID of the provider that has each mounted resource's volume, by resource name. It is empty for a
+            resource that the change will create.
 
     Raises:
         InsufficientCapacity: A volume does not exist, or the component needs volumes on different providers.
@@ -52,7 +53,7 @@ def constrain_demand(demand: PlacementDemand, revision: Revision, locations: Map
     bindings = revision.list_bindings(demand.component) if demand.replicas else []
     if _select_connected(bindings):
         demand = demand.model_copy(update={"firewall": (*demand.firewall, "allow-app")})
-    for name in (binding.resource for binding in bindings if binding.mount):
+    for name in (binding.resource for binding in bindings if binding.mount and locations.get(binding.resource) != ""):
         pins = {*demand.replica_pins.values(), *filter(None, [demand.pinned])}
         if name not in locations or pins - {locations[name]}:
             problem = "has no volume yet"

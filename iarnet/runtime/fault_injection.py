@@ -109,6 +109,7 @@ FAULT_POINTS = MappingProxyType(
         # Deploying on push.
         "push.started": "deployment started, its delivery still pending",
         # Deleting a preview.
+        "setting.stored": "a setting of iarnet.yaml stored, the following ones not",
         "preview.databases_created": "resources of a preview stored but not deployed",
         "preview.expired": "preview marked for deletion, its deletion not started",
         # Rolling out a revision.

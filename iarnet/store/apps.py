@@ -118,6 +118,10 @@ class SqlAppRepository:
 
         await self._database.write_serializable(work)
 
+    async def set_declared(self, name: str, declared: dict[str, str], epoch: int) -> None:
+        """Replace the `declared` column, unless the stored epoch is newer than `epoch`."""
+        await self._update(name, epoch, declared=declared)
+
     async def set_git(self, name: str, git: GitSource) -> None:
         """Replace the Git source, without an epoch check."""
         await self._update(name, None, git=git)

@@ -32,6 +32,10 @@ class SqlDomainRepository:
         """Upsert a domain, unless another app owns the host, or it overlaps with a domain of another project."""
         await self._write(lambda connection: _put(connection, domain))
 
+    async def require_available(self, domain: Domain) -> None:
+        """Run the checks of `put` without writing."""
+        await self._database.read(lambda connection: _require_available(connection, domain))
+
     async def get(self, host: str) -> Domain:
         """Read one domain, or raise `NotFound`."""
         return await self._database.read(lambda connection: _get(connection, host))
@@ -114,6 +118,11 @@ def _get(connection: Connection, host: str) -> Domain:
 
 
 def _put(connection: Connection, domain: Domain) -> None:
+    _require_available(connection, domain)
+    upsert_row(connection, tables.domains, {"host": domain.host}, {"app": domain.app, "domain": domain})
+
+
+def _require_available(connection: Connection, domain: Domain) -> None:
     holder = select_rows(connection, _HOLDERS, host=domain.host).scalar()
     if holder and holder != domain.app:
         holder = describe_holder(connection, holder, domain.app)
@@ -124,7 +133,6 @@ def _put(connection: Connection, domain: Domain) -> None:
         )
     if not holder:
         _require_no_overlap(connection, domain)
-    upsert_row(connection, tables.domains, {"host": domain.host}, {"app": domain.app, "domain": domain})
 
 
 def _require_no_overlap(connection: Connection, domain: Domain) -> None:

@@ -23,9 +23,9 @@ class SqlResourceBindingRepository:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def add(self, binding: ResourceBinding) -> ResourceBinding:
+    async def add(self, binding: ResourceBinding, *, replace: bool = False) -> ResourceBinding:
         """Check the resource and its other bindings, and insert the rows in one serializable transaction."""
-        return await self._database.write_serializable(lambda connection: _add(connection, binding))
+        return await self._database.write_serializable(lambda connection: _add(connection, binding, replace))
 
     async def list_bindings(self, app: str | None = None, resource: str | None = None) -> list[ResourceBinding]:
         """Read the bindings."""
@@ -59,12 +59,12 @@ def _list(connection: Connection, app: str | None, resource: str | None) -> list
     return sorted(found, key=lambda binding: (binding.app, binding.resource))
 
 
-def _add(connection: Connection, binding: ResourceBinding) -> ResourceBinding:
+def _add(connection: Connection, binding: ResourceBinding, replace: bool) -> ResourceBinding:
     increment_traffic_version(connection)
     app, name = binding.app, binding.resource
     read_app(connection, app)
     read_resource(connection, name).require_bindable(app)
-    others = _list(connection, None, name)
+    others = [each for each in _list(connection, None, name) if not (replace and each.app == app)]
     if existing := next((each for each in others if each.app == app), None):
         if existing.model_copy(update={"access_port": None}) == binding:
             return existing

@@ -170,6 +170,7 @@ apps = Table(
         nullable=False,
         server_default=text("'{}'"),
     ),
+    Column("declared", JsonDocument(dict[str, str]), nullable=False, server_default=text("'{}'")),
 )
 
 # No foreign key: deployments and events outlive their app, so that numbers and epochs are never reused.

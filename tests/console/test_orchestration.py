@@ -110,3 +110,15 @@ def test_graph_is_edited_with_the_keyboard(page: Page, node: NodeProcess, tmp_pa
     press(page, "Discard")
     page.get_by_role("dialog").get_by_role("button", name="Discard").press("Enter")
     expect(get_node(page, "postgres")).to_be_hidden()
+
+
+def test_plan_shows_the_settings_of_the_file(page: Page, node: NodeProcess, tmp_path: Path) -> None:
+    source = application(tmp_path / "declared", server())
+    source.replace("iarnet.yaml", "components:", "backup_schedule: {every_hours: 6}\ncomponents:").commit()
+    node.ok("apps", "import", source.url)
+    page.goto("/ui/apps/declared/orchestration")
+    press(page, "Add Redis")
+    press(page, "Review plan")
+    row = page.get_by_role("dialog").get_by_role("row").filter(has_text="backup_schedule")
+    expect(row).to_contain_text(re.compile(r"Create.*iarnet\.yaml:1.*every_hours: 6"))
+    assert_accessible(page)

@@ -7,12 +7,14 @@ from activities.deployments import DeploymentRecordActivities
 from activities.previews import PreviewActivities
 from activities.retention import RetentionActivities
 from activities.rollouts import RolloutActivities
+from activities.settings import SettingsActivities
 from iarnet.apps.autoscaling.controller import AutoscalingController
 from iarnet.apps.environments.preview_controller import PreviewController
 from iarnet.apps.environments.preview_triggers import PreviewTriggers
 from iarnet.apps.push.dispatcher import PushDispatcher
 from iarnet.apps.push.poller import RepositoryPoller
 from iarnet.apps.retention.pruner import Pruner
+from iarnet.apps.settings.applier import SettingsApplier
 from iarnet.apps.storage.guard import StorageGuard
 from iarnet.apps.storage.workloads import list_own_workloads
 from iarnet.federation.sharing.storage import list_borrowed_workloads
@@ -24,12 +26,20 @@ from workers.wiring.base import Wiring
 def wire_apps(node: NodeAdapters) -> Wiring:
     """Wire the records of changes, rollouts, autoscaling, previews, deploy on push, retention and storage."""
     store, sources, client, clock = node.store, node.sources, node.client, node.clock
-    notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
-    records = DeploymentRecordActivities(
-        store, node.select_node, "localhost", clock, notify_domain_removed, node.gateway
-    )
+    watch_certificate = partial(ensure_certificate_watch, client, changed=True)
+    records = DeploymentRecordActivities(store, node.select_node, "localhost", clock, watch_certificate, node.gateway)
     rollouts = RolloutActivities(store, node.gateway, client, clock)
     previews = PreviewActivities(store, node.resource_catalog, clock)
+    settings = SettingsActivities(
+        SettingsApplier(
+            store=store,
+            secrets=node.secrets,
+            catalog=node.resource_catalog,
+            gateway=node.gateway,
+            clock=clock,
+            watch_certificate=watch_certificate,
+        )
+    )
     triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
     policy, name = node.settings.retention.to_policy(), node.settings.node_name
     pruner = Pruner(policy, store=store, providers=node.providers, sources=sources, node=name, clock=clock)
@@ -46,7 +56,12 @@ def wire_apps(node: NodeAdapters) -> Wiring:
             *(rollouts.wake_rollout, rollouts.get_final_revision, rollouts.report_rollout_problem),
             *(previews.create_preview_databases, previews.bind_preview_database),
         ],
-        node_local=[rollouts.analyze_rollout, RetentionActivities(pruner).prune_node],
+        node_local=[
+            rollouts.analyze_rollout,
+            RetentionActivities(pruner).prune_node,
+            settings.apply_settings,
+            settings.revert_settings,
+        ],
         controllers={
             "recovered": [
                 AutoscalingController(store, starter.converge, clock).controller,

@@ -8,6 +8,7 @@ from iarnet.analysis.overrides import apply_overrides
 from iarnet.apps.environments.preview_domains import PreviewDomains
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.revisions import RevisionResolver
+from iarnet.apps.settings.planner import SettingsPlanner
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.builds.image_tags import name_built_image
 from iarnet.store.placement_context import PlacementContexts
@@ -24,11 +25,12 @@ def wire_planning(node: NodeAdapters) -> Wiring:
     policy = PublishPolicy(
         docker.publish_address, allowed_ports, docker.network_pool, settings.gateway.reserved_ports
     )
+    revisions = create_revision_resolver(node)
     planning = PlanningActivities(
         store,
         node.providers,
         HostPortAllocator(store.ledger, docker.port_range, policy, store.projects),
-        create_revision_resolver(node),
+        revisions,
         node.owner,
         settings.node_name,
         node.clock,
@@ -37,6 +39,14 @@ def wire_planning(node: NodeAdapters) -> Wiring:
         PlacementContexts(store, settings.node_name, settings.placement_context),
         retention=settings.retention.to_policy(),
         preview_domains=PreviewDomains(store, partial(ensure_certificate_watch, node.client, changed=True)),
+        settings=SettingsPlanner(
+            store=store,
+            sources=node.sources,
+            catalog=node.resource_catalog,
+            revisions=revisions,
+            clock=node.clock,
+            has_gateway=settings.gateway.enabled,
+        ),
     )
     return Wiring(shared=[planning.prepare_change], node_local=[planning.select_providers])
 

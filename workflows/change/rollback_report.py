@@ -14,7 +14,7 @@ def list_unreverted_effects(forward: PlanExecutor | None, rollback: PlanExecutor
     if forward is None:
         return ()
     irreversible = [
-        each.description for each in forward.plan.irreversible_effects if each.operation in forward.started
+        each.description for each in forward.plan.irreversible_effects if each.operation in ("", *forward.started)
     ]
     if rollback is None:
         started = [operation for operation in forward.plan.operations if operation.id in forward.started]

@@ -61,6 +61,7 @@ from workflows.change.executor import PlanExecutor
 from workflows.change.preview_databases import provision_databases
 from workflows.change.progress import ProgressTracker
 from workflows.change.rollback_report import list_unreverted_effects
+from workflows.change.settings import SettingsSteps
 from workflows.runtime.activity_calls import execute_on_node, try_local_activity
 from workflows.runtime.actor import get_run_actor
 from workflows.runtime.cancellation import is_cancel_requested, raise_if_cancelled, shield_from_cancel
@@ -87,6 +88,7 @@ class ChangeSaga:
         self._needs_databases = False
         self._plan: Plan | None = None
         self._executor: PlanExecutor | None = None
+        self._settings = SettingsSteps()
         self._early_notes: list[str] = []
         self._refusal: DeploymentFailure | None = None
         self.tracker = ProgressTracker(request.app)
@@ -191,6 +193,7 @@ class ChangeSaga:
             return failure
         raise_if_cancelled()  # cancellation may arrive together with the last operation's result
         await self._verify_instances(deployment, self._plan)
+        await self._settings.apply_remaining(deployment, self._plan)
         return None
 
     async def _prepare_execution(self, deployment: Deployment, plan: Plan) -> Plan:
@@ -285,9 +288,20 @@ class ChangeSaga:
         info = workflow.info()
         may_ask = info.workflow_type in _CONFIRMABLE_TYPES and info.parent is None and self._plan is None
         prepare = PrepareChangeInput(
-            deployment=deployment, request=request, kind=kind, commit=self._commit, may_ask=may_ask
+            deployment=deployment,
+            request=request,
+            kind=kind,
+            commit=self._commit,
+            may_ask=may_ask,
+            applied=self._settings.early,
         )
-        return await self._request_plan(prepare, PREPARE_OPTIONS)
+        plan = await self._request_plan(prepare, PREPARE_OPTIONS)
+        if prepare.applied or not any(each.is_early for each in plan.settings):
+            return plan
+        self._enter_step("creating databases" if plan.settings[0].section == "resources" else "planning")
+        await self._settings.apply_early(deployment, plan)
+        self._enter_step("planning")
+        return await self._prepare(deployment, request, kind)
 
     async def _request_plan(self, prepare: PrepareChangeInput, options: ActivityOptions) -> Plan:
         summary = "plan, place, reserve"
@@ -319,6 +333,8 @@ class ChangeSaga:
         """Roll back, or keep the healthy instances for a retry. Return the status and failure to record."""
         if failure:
             self.tracker.set_failure(failure)
+        if self._plan is None and (problem := await self._revert_settings(deployment)):
+            return "failed", _add_rollback_failure(failure, to_deployment_failure(problem))
         if self._plan is None or not (
             self._kind == "deploy" or (status == "cancelled" and self._has_started_removal(self._plan))
         ):
@@ -328,13 +344,25 @@ class ChangeSaga:
                 await self._remove_failed(deployment)
                 return status, failure
             self.tracker.set_step("rolling back")
+            # The instances are rolled back even if this fails. The second call repeats it, and reports the error.
+            await self._revert_settings(deployment, keep_restrictions=True)
             await self._roll_back(deployment, self._plan)
+            await self._settings.revert(deployment)
         except (Exception, asyncio.CancelledError) as error:
             status, failure = "failed", _add_rollback_failure(failure, to_deployment_failure(error))
         else:
             status = "cancelled" if status == "cancelled" else "rolled-back"
         leftovers = self.tracker.progress.rollback_leftovers
         return status, failure.model_copy(update={"rollback_leftovers": leftovers}) if failure else None
+
+    async def _revert_settings(
+        self, deployment: Deployment, *, keep_restrictions: bool = False
+    ) -> FailureError | None:
+        try:
+            await self._settings.revert(deployment, keep_restrictions=keep_restrictions)
+        except FailureError as error:
+            return error
+        return None
 
     def _has_started_removal(self, plan: Plan) -> bool:
         """Check whether a stop or deletion started any removal.
@@ -437,6 +465,7 @@ class ChangeSaga:
                 failure=failure,
                 notes=(
                     *(self._plan.notes if self._plan else ()),
+                    *(each.describe() for each in (self._plan.settings if self._plan else ())),
                     *self._early_notes,
                     *(self._executor.notes if self._executor else ()),
                 ),

@@ -18,7 +18,8 @@ from iarnet.analysis.declarations.quantities import (
 )
 from iarnet.analysis.declarations.rollout import merge_rollout_settings, parse_rollout_setting
 from iarnet.analysis.declarations.schedules import SCHEDULE_KEYS, create_schedule, set_schedule_fields
-from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
+from iarnet.analysis.declarations.settings import read_settings_file
+from iarnet.analysis.declarations.yaml_tree import YamlNode
 from iarnet.models.component import (
     BuildSpec,
     CircuitBreakerLimits,
@@ -37,7 +38,6 @@ from iarnet.models.job import JobSchedule
 from iarnet.models.resources import Resources
 from iarnet.models.scheduler import FAILURE_DOMAINS
 
-_FILE_NAMES = ("iarnet.yaml", "iarnet.yml")
 PORT_PROTOCOLS = ("http", "grpc", "websocket", "tcp", "udp")
 
 _Model = TypeVar("_Model")
@@ -50,13 +50,16 @@ class IarnetYamlReader:
     describes_whole_app = True
 
     def read(self, files: RepoFiles) -> DeclarationResult | None:
-        """Parse `iarnet.yaml`, or return None if there is none. Raises `InvalidComponent` with file and line."""
-        path = next((name for name in _FILE_NAMES if files.exists(name)), None)
-        if path is None:
+        """Return the file's components, or None without any. Raises `InvalidComponent` with file and line."""
+        if (file := read_settings_file(files)) is None:
             return None
-        document = load_yaml(files, path)
-        top = _strict_mapping(document, ("components", "rollout", "version"), "iarnet.yaml")
-        components = top["components"].mapping("components") if "components" in top else {}
+        document = file.document
+        top = document.mapping("iarnet.yaml")
+        if "components" not in top:
+            if "rollout" in top:
+                raise top["rollout"].error("rollout applies only to declared components.", "Add `components:`.")
+            return None
+        components = top["components"].mapping("components")
         if not components:
             raise document.error("iarnet.yaml declares no components.", "Add at least one entry under `components:`.")
         declaration = DeclarationResult()
@@ -71,7 +74,7 @@ class IarnetYamlReader:
 
 
 def _component(files: RepoFiles, name: str, node: YamlNode) -> DeclaredComponent:
-    spec = _strict_mapping(node, COMPONENT_KEYS, f"Component {name}")
+    spec = node.strict_mapping(COMPONENT_KEYS, f"Component {name}")
     declared = DeclaredComponent(name)
     declared.evidence.append(FieldEvidence("component", name, node.path, node.line))
     if "image" in spec and ("build" in spec or "dockerfile" in spec):
@@ -99,7 +102,7 @@ def _add_build(files: RepoFiles, declared: DeclaredComponent, spec: dict[str, Ya
     node = spec.get("build") or spec.get("dockerfile")
     if node is None:
         return
-    details = _strict_mapping(node, BUILD_KEYS, "build") if isinstance(node.value, dict) else {}
+    details = node.strict_mapping(BUILD_KEYS, "build") if isinstance(node.value, dict) else {}
     context = declared.root or "."
     if "context" in details:
         context = _path(details["context"])
@@ -201,14 +204,6 @@ def _condition(node: YamlNode) -> DependencyCondition | None:
     return text  # type: ignore[return-value]
 
 
-def _strict_mapping(node: YamlNode, keys: tuple[str, ...], label: str) -> dict[str, YamlNode]:
-    spec = node.mapping(label)
-    for key, value in spec.items():
-        if key not in keys:
-            raise value.error(f"{label} has an unknown key {key!r}.", did_you_mean(key, keys))
-    return spec
-
-
 def _kind(node: YamlNode) -> str:
     text = node.text("kind")
     if text not in get_args(ComponentKind):
@@ -240,7 +235,7 @@ def _port(node: YamlNode) -> Port:
         node = YamlNode({"port": YamlNode(_number(number), node.path, node.line, raw=number)}, node.path, node.line)
         if protocol:
             node.mapping("port")["protocol"] = YamlNode(protocol, node.path, node.line, raw=protocol)
-    spec = _strict_mapping(node, ("port", "protocol"), "A port")
+    spec = node.strict_mapping(("port", "protocol"), "A port")
     if "port" not in spec:
         raise node.error("A port entry needs the key `port`.")
     protocol = spec["protocol"].text("protocol") if "protocol" in spec else "http"
@@ -295,7 +290,7 @@ def _health(node: YamlNode) -> HealthCheck:
     if not isinstance(node.value, dict):
         text = node.text("health")
         return HealthCheck(type="none") if text == "none" else HealthCheck(type="http", path="/" + text.lstrip("/"))
-    spec = _strict_mapping(node, HEALTH_KEYS, "health")
+    spec = node.strict_mapping(HEALTH_KEYS, "health")
     facts: dict[str, Any] = {}
     if "path" in spec:
         facts |= {"type": "http", "path": "/" + spec["path"].text("path").lstrip("/")}
@@ -326,12 +321,12 @@ def _health(node: YamlNode) -> HealthCheck:
 
 
 def _limits(node: YamlNode) -> CircuitBreakerLimits:
-    spec = _strict_mapping(node, LIMIT_KEYS, "limits")
+    spec = node.strict_mapping(LIMIT_KEYS, "limits")
     return _validate(CircuitBreakerLimits, {key: value.integer(key) for key, value in spec.items()}, node)
 
 
 def _ejection(node: YamlNode) -> OutlierDetection:
-    spec = _strict_mapping(node, EJECTION_KEYS, "ejection")
+    spec = node.strict_mapping(EJECTION_KEYS, "ejection")
     facts: dict[str, Any] = {key: spec[key].integer(key) for key in ("after", "percent") if key in spec}
     return _validate(OutlierDetection, facts | ({"for_s": _duration(spec["for"])} if "for" in spec else {}), node)
 
@@ -344,7 +339,7 @@ def _session_affinity(node: YamlNode) -> str:
 
 
 def _placement(node: YamlNode) -> PlacementConstraints:
-    spec = _strict_mapping(node, PLACEMENT_KEYS, "placement")
+    spec = node.strict_mapping(PLACEMENT_KEYS, "placement")
     facts: dict[str, Any] = {f"{key}s": _names(spec[key], key) for key in ("provider", "region") if key in spec}
     if "labels" in spec:
         facts["labels"] = {key: value.text("labels") for key, value in spec["labels"].mapping("labels").items()}
@@ -399,7 +394,7 @@ def _duration(node: YamlNode) -> float:
 
 
 def _resources(node: YamlNode) -> Resources:
-    spec = _strict_mapping(node, ("cpu", "memory", "storage", "gpu", *_CONTAINER_LIMITS), "resources")
+    spec = node.strict_mapping(("cpu", "memory", "storage", "gpu", *_CONTAINER_LIMITS), "resources")
     spec = {key: value for key, value in spec.items() if key not in _CONTAINER_LIMITS}
     read = {"cpu": ("cpu_millis", parse_cpu_millis), "gpu": ("gpu_millis", parse_cpu_millis)}
     read |= {"memory": ("memory_bytes", parse_memory_bytes), "storage": ("storage_bytes", parse_memory_bytes)}
@@ -429,7 +424,7 @@ def _schedules(node: YamlNode) -> tuple[JobSchedule, ...]:
 
 
 def _schedule(name: str, node: YamlNode) -> JobSchedule:
-    schedule, spec = create_schedule(name, node.where), _strict_mapping(node, SCHEDULE_KEYS, f"Schedule {name}")
+    schedule, spec = create_schedule(name, node.where), node.strict_mapping(SCHEDULE_KEYS, f"Schedule {name}")
     if "cron" not in spec:
         raise node.error(f"Schedule {name} needs the key `cron`.", 'For example `cron: "0 3 * * *"`.')
     for key, value in spec.items():

@@ -14,6 +14,7 @@ import yaml
 from yaml import events
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_names import did_you_mean
 from iarnet.errors import InvalidComponent
 
 T = TypeVar("T")
@@ -38,6 +39,7 @@ class YamlNode:
         unset: The scalar consists only of a variable that has no value.
         size: The number of nodes in this subtree, with aliases expanded.
         tag: A local tag such as `!reset`.
+        key_line: The line of the key whose value this is, or 0.
     """
 
     value: YamlValue
@@ -48,11 +50,17 @@ class YamlNode:
     unset: Literal["", "optional", "required"] = ""
     size: int = field(default=1, compare=False)
     tag: str = ""
+    key_line: int = field(default=0, compare=False)
 
     @property
     def where(self) -> str:
         """The location as `path:line`."""
         return f"{self.path}:{self.line}"
+
+    @property
+    def key_where(self) -> str:
+        """The location of the value's key. A nested block starts on a later line."""
+        return f"{self.path}:{self.key_line or self.line}"
 
     def error(self, message: str, hint: str = "") -> InvalidComponent:
         """Create an `InvalidComponent` error at this node's location."""
@@ -65,6 +73,14 @@ class YamlNode:
         if isinstance(self.value, dict):
             return self.value
         raise self.error(f"{label} must be a mapping.")
+
+    def strict_mapping(self, keys: tuple[str, ...], label: str) -> dict[str, "YamlNode"]:
+        """Return the value as a mapping. Raises `InvalidComponent` with the nearest of `keys` for any other key."""
+        found = self.mapping(label)
+        for key in (key for key in found if key not in keys):
+            message = f"{label} has an unknown key {key!r}."
+            raise InvalidComponent(message, where=found[key].key_where, hint=did_you_mean(key, keys))
+        return found
 
     def items(self, label: str) -> list["YamlNode"]:
         """Return the value as a list, empty for null. A scalar counts as a list of one."""
@@ -248,6 +264,7 @@ def _mapping(children: list[YamlNode]) -> dict[str, YamlNode]:
         elif key.raw in found:
             raise key.error(f"Duplicate key {key.raw!r}.")
         else:
+            value.key_line = value.key_line or key.line
             found[key.raw] = value
     return merged | found
 

@@ -2,9 +2,11 @@
 
 from collections.abc import Collection, Mapping
 
+from iarnet.errors import Conflict
 from iarnet.models.app import Revision
 from iarnet.models.autoscaler import ScalingPolicy
 from iarnet.models.component import Component
+from iarnet.models.traffic import Service
 
 _UNSCALABLE_KINDS = ("job", "database", "cache", "queue")
 
@@ -26,6 +28,21 @@ def find_scaling_obstacle(component: Component, policy: ScalingPolicy) -> str:
         ),
     }
     return next((text for text, applies in obstacles.items() if applies), "")
+
+
+def require_scalable(app: str, component: Component, policy: ScalingPolicy) -> None:
+    """Raise `Conflict` if a policy cannot scale a component."""
+    if obstacle := find_scaling_obstacle(component, policy):
+        where, hint = f"{app}/{component.name}", "Autoscale a stateless component, by a metric that it has."
+        raise Conflict(f"{where} cannot be autoscaled, because it {obstacle}.", where=where, hint=hint)
+
+
+def require_counted_requests(app: str, name: str, policy: ScalingPolicy, services: Collection[Service]) -> None:
+    """Raise `Conflict` if a policy scales the component `name` by requests that no gateway counts."""
+    own = [each for each in services if each.component == name]
+    if policy.requests_per_s and (not own or any(each.is_native for each in own)):
+        hint = "Scale by CPU or memory. Requests are counted only while a component runs behind the Envoy gateway."
+        raise Conflict(f"The requests to {app}/{name} are not counted.", where="requests_per_s", hint=hint)
 
 
 def with_replicas(revision: Revision, replicas: Mapping[str, int]) -> Revision:

@@ -31,6 +31,7 @@ from iarnet.models.component import BuildSpec, Component
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest
 from iarnet.models.plan import PortDiscovery
+from iarnet.models.resource_binding import ResourceBinding
 from iarnet.models.source import SourceSnapshot
 from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import ChangeRequest
@@ -114,15 +115,23 @@ class RevisionResolver:
         self._override_analysis = override_analysis
         self._clock = clock
 
-    async def resolve_target(self, prepare: PrepareChangeInput) -> TargetRevision:
+    async def resolve_target(
+        self, prepare: PrepareChangeInput, bindings: Sequence[ResourceBinding] | None = None
+    ) -> TargetRevision:
         """Return the revision to deploy. Unless this is a dry run, create its generated secrets.
 
-        The revision and the overrides are stored by `save_target`, once the request is accepted.
+        The revision and the overrides are stored by `save_target`, once the request is accepted. A new commit gets
+        `bindings`, by default the stored ones.
         """
-        target = await self._resolve_requested(prepare)
+        target = await self._resolve_requested(prepare, bindings)
         if not prepare.compensation and (names := list_recreated_components(target.revision, prepare.request)):
             return await self._prepare_restart(target, names)
         return target
+
+    async def draft(self, app: App, prepare: PrepareChangeInput) -> Revision:
+        """Return the revision of a change's commit without bindings. It is neither validated nor stored."""
+        overrides = await merge_with_inherited(self._store, app.settings, prepare.request)
+        return await self._build_revision(app, prepare.commit, overrides, await self._current(app), bindings=())
 
     async def check_privileges(self, prepare: PrepareChangeInput, revision: Revision) -> None:
         """Raise `Forbidden` if a request adds or changes a privileged component without the permission for it.
@@ -193,7 +202,9 @@ class RevisionResolver:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         return select_discovery_modes(candidates, revision, analysis)
 
-    async def _resolve_requested(self, prepare: PrepareChangeInput) -> TargetRevision:
+    async def _resolve_requested(
+        self, prepare: PrepareChangeInput, bindings: Sequence[ResourceBinding] | None
+    ) -> TargetRevision:
         request = prepare.request
         app = await self._store.apps.get(request.app)
         if request.cause == "autoscale":
@@ -219,7 +230,7 @@ class RevisionResolver:
             return TargetRevision(revision, await self._build_requests(app, revision), is_new=True)
         overrides = await merge_with_inherited(self._store, app.settings, request)
         _check_observed_conflicts(app.name, overrides, request.observed)
-        revision = await self._build_requested(app, prepare, overrides, running)
+        revision = await self._build_requested(app, prepare, overrides, running, bindings)
         if request.observed:
             _, analysis = await self._load_analysis(app, revision.commit, overrides)
             check_declared_ports(app.name, analysis, request.observed)
@@ -352,13 +363,18 @@ class RevisionResolver:
         return await self._load(app, app.revision) if app.revision else await self._latest_stored(app.name)
 
     async def _build_requested(
-        self, app: App, prepare: PrepareChangeInput, overrides: AppOverrides, running: Revision | None
+        self,
+        app: App,
+        prepare: PrepareChangeInput,
+        overrides: AppOverrides,
+        running: Revision | None,
+        bindings: Sequence[ResourceBinding] | None,
     ) -> Revision:
         request = prepare.request
         if request.revision is not None:
             return await self._with_overrides(app, await self._load(app, request.revision), request)
         new = await self._build_revision(
-            app, prepare.commit, overrides, running, None if request.promotion else prepare
+            app, prepare.commit, overrides, running, None if request.promotion else prepare, bindings
         )
         if not request.fetch:
             new = keep_promoted_images(new, running)
@@ -465,6 +481,7 @@ class RevisionResolver:
         overrides: AppOverrides,
         previous: Revision | None,
         prepare: PrepareChangeInput | None = None,
+        bindings: Sequence[ResourceBinding] | None = None,
     ) -> Revision:
         """Build a revision of all components, with a placeholder number.
 
@@ -501,7 +518,9 @@ class RevisionResolver:
             settings=overrides,
             created_at=self._clock(),
         )
-        revision = apply_bindings(revision, await self._store.resource_bindings.list_bindings(app.name))
+        if bindings is None:
+            bindings = await self._store.resource_bindings.list_bindings(app.name)
+        revision = apply_bindings(revision, bindings)
         return await self._volumes.assign_keys(revision, previous)
 
     async def _load_analysis(self, app: App, commit: str, overrides: AppOverrides) -> tuple[SourceSnapshot, Analysis]:

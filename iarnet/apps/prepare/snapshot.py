@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from iarnet.models.app import JobHistory, Revision
 from iarnet.models.deployment import Deployment
+from iarnet.models.domains import Domain
 from iarnet.models.firewall import FirewallRule
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort
@@ -39,6 +40,7 @@ class AppStateSnapshot:
         suspended: Admitted instances that get no traffic until they are healthy again.
         routes: User-defined routes.
         firewall_rules: The application's firewall rules.
+        new_resources: The resources that the change has yet to create.
         volumes: The application's volumes on all providers.
         specs: The specs of the instances in `actual`, except jobs that have exited.
         used: IDs of the providers that may have something of the application. No other provider is asked.
@@ -57,6 +59,8 @@ class AppStateSnapshot:
     suspended: frozenset[str] = frozenset()
     routes: tuple[Route, ...] = ()
     firewall_rules: tuple[FirewallRule, ...] = ()
+    domains: tuple[Domain, ...] = ()
+    new_resources: tuple[str, ...] = ()
     is_preview: bool = False
     volumes: tuple[VolumeRecord, ...] = ()
     specs: tuple[InstanceSpec, ...] = ()
@@ -135,6 +139,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         admitted=frozenset(e.instance for e in endpoints if e.state in _ADMITTED_STATES),
         suspended=frozenset(e.instance for e in endpoints if e.state == "suspended"),
         routes=tuple(routes),
+        domains=tuple(await store.domains.list(name)),
         firewall_rules=tuple(await store.firewall.list_rules(name)),
         is_preview=await is_preview(store, name),
         volumes=tuple(volumes),

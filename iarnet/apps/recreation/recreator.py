@@ -225,6 +225,8 @@ def _rename(
         "source": source.model_copy(update={"credential": credential}),
         "overrides": rename_secrets(configuration.overrides, secrets),
         "bindings": tuple(b.model_copy(update={"resource": apps[b.resource]}) for b in configuration.bindings),
+        # A copy must not take over the resources that its original declares.
+        "declared": configuration.declared if all(old == new for old, new in apps.items()) else {},
     }
     overrides = rename_secrets(inputs.overrides, secrets)
     return configuration.model_copy(update=update), inputs.model_copy(update={"overrides": overrides})

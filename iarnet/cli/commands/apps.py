@@ -234,7 +234,15 @@ def show_plan(
     _print_placement(session, found["placement"]["assignments"])
     for component, pin in found["image_pins"].items():
         session.output.print_text(f"image of {component}: {pin['digest'] or pin['id']}", style="dim")
-    if not found["operations"]:
+    if changes := found["settings"]:
+        session.output.print_table(
+            ("change", "setting", "line", "details"),
+            [
+                (c["action"], c["key"], c["location"], ". ".join(filter(None, (c["summary"], c["reason"]))))
+                for c in changes
+            ],
+        )
+    if not found["operations"] and all(each["action"] == "keep" for each in changes):
         session.output.print_text("No changes. The application is up to date.")
     _print_warnings(session, found["warnings"])
     for note in found["notes"]:

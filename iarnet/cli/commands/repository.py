@@ -29,7 +29,7 @@ def list_branches(
 
 
 def export_app(ctx: typer.Context, app: AppArgument, settings: SetOption = None) -> None:
-    """Print an application's components as an iarnet.yaml."""
+    """Print components and settings as an iarnet.yaml."""
     session = get_session(ctx)
     body = {"settings": parse_overrides(session, validate_app_name(app), settings, None)["settings"]}
     found = session.client.post("apps", app, "export", body=body, within_s=_TIMEOUT_S)

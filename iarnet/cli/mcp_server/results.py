@@ -256,14 +256,24 @@ class IrreversibleEffect(_Part):
     description: str
 
 
+class SettingChange(_Part):
+    """A difference between `iarnet.yaml` and the application's settings."""
+
+    key: str
+    action: str
+    summary: str
+    reason: str
+
+
 class Plan(UntrustedResult):
-    """The operations that a deployment would perform. Without any, the application is up to date."""
+    """The operations and the changes of settings in a deployment. Without any, the application is up to date."""
 
     commit: str
     revision: int
     previous_revision: int
     operations: list[Operation]
     kept: list[KeptInstance]
+    settings: list[SettingChange]
     notes: list[str]
     warnings: list[AnalysisWarning]
     irreversible_effects: list[IrreversibleEffect]

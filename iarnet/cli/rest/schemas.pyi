@@ -3169,6 +3169,18 @@ class Setting(TypedDict):
 
 
 @final
+class SettingChange(TypedDict):
+    key: str
+    action: Literal['create', 'update', 'remove', 'keep']
+    before: NotRequired[dict[str, object] | None]
+    after: NotRequired[dict[str, object] | None]
+    summary: NotRequired[str]
+    reason: NotRequired[str]
+    location: NotRequired[str]
+    is_early: NotRequired[bool]
+
+
+@final
 class SharedMount(TypedDict):
     resource: str
     key: str
@@ -5838,6 +5850,8 @@ class Plan(TypedDict):
     ]
     operations: NotRequired[list[Operation]]
     kept: NotRequired[list[KeptInstance]]
+    settings: NotRequired[list[SettingChange]]
+    declared: NotRequired[dict[str, str] | None]
     placement: NotRequired[Placement]
     entry_providers: NotRequired[dict[str, str]]
     image_pins: NotRequired[dict[str, ImagePin]]

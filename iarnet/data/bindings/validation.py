@@ -1,5 +1,6 @@
 """Validation of a request to bind or unbind a resource. The API and the workflows share it, and it stores nothing."""
 
+from collections.abc import Sequence
 from datetime import datetime
 
 from iarnet.analysis.component_names import did_you_mean
@@ -50,21 +51,28 @@ async def build_binding(
         | describe_connection(catalog, resource, request)
         | {"phase": "copying" if request.copy_data else "bound", "created_at": now, "created_by": actor}
     )
-    own = await store.resource_bindings.list_bindings(app.name)
-    _check_other_bindings(binding, own, await store.resource_bindings.list_bindings(resource=resource.name))
-    await _check_path(store, binding, resource)
+    await check_path(store, binding, resource)
     revision = await _load_revision(store, app)
+    await check_binding(store, app, revision, binding, await store.resource_bindings.list_bindings(app.name))
+    if binding.copy_data and (database := revision.get_component(binding.replaces or "")):
+        await _check_copy(store, catalog, resource, database, binding)
+    return binding
+
+
+async def check_binding(
+    store: Store, app: App, revision: Revision, binding: ResourceBinding, others: Sequence[ResourceBinding]
+) -> None:
+    """Check that a binding fits a revision and the application's other bindings. Raises as `build_binding`."""
+    of_resource = await store.resource_bindings.list_bindings(resource=binding.resource)
+    _check_other_bindings(binding, others, [each for each in of_resource if each.app != app.name])
     for name in filter(None, (*binding.components, binding.replaces)):
         if revision.get_component(name) is None:
             hint = did_you_mean(name, [component.name for component in revision.components])
             raise InvalidComponent(f"{app.name} has no component {name!r}.", where=name, hint=hint)
     if database := revision.get_component(binding.replaces or ""):
         await _check_replacement(store, app, revision, database, binding)
-        if binding.copy_data:
-            await _check_copy(store, catalog, resource, database, binding)
     _check_variables(revision, binding)
     apply_bindings(revision, [binding.model_copy(update={"phase": "bound"})])
-    return binding
 
 
 async def require_removable(store: Store, request: UnbindRequest) -> ResourceBinding:
@@ -109,7 +117,7 @@ async def _load_revision(store: Store, app: App) -> Revision:
 
 
 def _check_other_bindings(
-    binding: ResourceBinding, of_app: list[ResourceBinding], of_resource: list[ResourceBinding]
+    binding: ResourceBinding, of_app: Sequence[ResourceBinding], of_resource: list[ResourceBinding]
 ) -> None:
     name, app = binding.resource, binding.app
     for other in of_app:
@@ -126,7 +134,7 @@ def _check_other_bindings(
         binding.require_compatible(other)
 
 
-async def _check_path(store: Store, binding: ResourceBinding, resource: ManagedResource) -> None:
+async def check_path(store: Store, binding: ResourceBinding, resource: ManagedResource) -> None:
     """Check that the resource can be reached or mounted at all."""
     name, app = resource.name, binding.app
     resource.require_bindable(app)

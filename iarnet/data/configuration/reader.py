@@ -1,9 +1,10 @@
 """Reading an application's configuration from the store."""
 
+from collections.abc import Iterable
 from typing import TypeVar
 
 from iarnet.models.alert_rule import AlertRuleSpec
-from iarnet.models.app_configuration import AppConfiguration, EnvironmentLink, ExternalEndpoint
+from iarnet.models.app_configuration import AppConfiguration, EnvironmentLink, ExternalEndpoint, ResourceSpec
 from iarnet.models.backup_schedule import ScheduleSettings
 from iarnet.models.base import Value
 from iarnet.models.domains import DomainSpec
@@ -16,8 +17,11 @@ from iarnet.store.base import Store
 _Spec = TypeVar("_Spec", bound=Value)
 
 
-async def read_configuration(store: Store, name: str) -> AppConfiguration:
-    """Return the configuration of an application, or of a resource that runs as one. Raises `NotFound`."""
+async def read_configuration(store: Store, name: str, keys: Iterable[str] = ()) -> AppConfiguration:
+    """Return the configuration of an application, or of a resource that runs as one. Raises `NotFound`.
+
+    It includes the project's resources that `keys` name as `resources.NAME`.
+    """
     app = await store.apps.get(name)
     link, push = await store.environments.find(name), await store.pushes.find_trigger(name)
     bindings = await store.resource_bindings.list_bindings(name)
@@ -27,7 +31,15 @@ async def read_configuration(store: Store, name: str) -> AppConfiguration:
     services = [id for id in await store.services.map_config_versions(frozenset({app.project})) if id.owner == name]
     exposed = (id for id in await store.services.map_key_salts() if id.owner == name)
     schedules = await store.backup_policies.list_schedules(app=name)
+    used = {*keys, *app.declared, *(f"resources.{each.resource}" for each in bindings)}
+    resources = await store.resources.list_resources(frozenset({app.project}))
     return AppConfiguration(
+        resources={
+            each.name: _extract(ResourceSpec, each)
+            for each in resources
+            if each.kind == "template" and f"resources.{each.name}" in used
+        },
+        declared=app.declared,
         title=app.title,
         description=app.description,
         source=app.git,

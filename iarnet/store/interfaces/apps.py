@@ -60,6 +60,10 @@ class AppRepository(Protocol):
     async def record_job(self, name: str, component: str, version: str, *, is_complete: bool) -> None:
         """Record that a version of a job starts, or has completed. The last 100 are kept. Raises `NotFound`."""
 
+    async def set_declared(self, name: str, declared: dict[str, str], epoch: int) -> None:
+        """Record which settings come from `iarnet.yaml`. Raises `NotFound` or `StaleEpoch`."""
+        ...
+
     async def set_git(self, name: str, git: GitSource) -> None:
         """Replace an app's Git source."""
 

@@ -11,12 +11,12 @@ class ResourceBindingRepository(Protocol):
     A binding with a port has an `allow-app` rule, which is added and deleted in the same transaction.
     """
 
-    async def add(self, binding: ResourceBinding) -> ResourceBinding:
+    async def add(self, binding: ResourceBinding, *, replace: bool = False) -> ResourceBinding:
         """Store a binding, and return it with its `access_port`. Adding the same binding again changes nothing.
 
         Raises:
             NotFound: The application or the resource does not exist.
-            AlreadyExists: The resource is already bound to the application.
+            AlreadyExists: The resource is already bound to the application, and `replace` is unset.
             Conflict: The resource is being deleted, or cannot be shared with its other bindings.
         """
         ...

@@ -99,6 +99,10 @@ class DomainRepository(Protocol):
         """Store a domain by its host, or raise `AlreadyExists` if another app uses the host."""
         ...
 
+    async def require_available(self, domain: Domain) -> None:
+        """Raise what `put` would raise for a host that is taken."""
+        ...
+
     async def get(self, host: str) -> Domain:
         """Return a domain, or raise `NotFound`."""
         ...

@@ -378,6 +378,7 @@ def test_every_point_is_visited() -> None:
         if not point.startswith(
             (
                 "alert.",
+                "setting.",
                 "kubernetes.",
                 "task.",
                 "backup.",

@@ -14,6 +14,7 @@ CONFIGURATION = AppConfiguration.model_validate(
             "inherit_variables": ["TITLE"],
             "inherit_secrets": ["KEY"],
         },
+        "declared": {"push": "digest"},
         "bindings": [{"resource": "main", "prefix": "MAIN_"}],
         "domains": [{"host": "shop.example.org", "component": "web", "port": 80, "certificate": "acme"}],
         "routes": {"beta": {"component": "web", "port": 80, "path": "/beta", "to": [{"component": "web"}]}},

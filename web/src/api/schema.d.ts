@@ -2527,7 +2527,10 @@ export interface paths {
         put?: never;
         /**
          * Export as iarnet.yaml
-         * @description Return the components with overrides applied as an `iarnet.yaml`, without the values of secrets.
+         * @description Return the components with overrides applied, and the settings, as an `iarnet.yaml` without secret values.
+         *
+         *     Components are left out if the repository's other files describe them exactly and this file could not. Each
+         *     section of the settings needs the permission to read it.
          */
         post: operations["exportDraft"];
         delete?: never;
@@ -16218,6 +16221,8 @@ export interface components {
          *     `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
          *     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
          *     whose host is its address. `image_pins` has the digest or ID of each component's prebuilt image, where known.
+         *     `settings` lists how the application's settings differ from its `iarnet.yaml`. `declared` has the digests of the
+         *     file's entries, unless they are already recorded.
          */
         Plan: {
             /**
@@ -16252,6 +16257,15 @@ export interface components {
              * @default []
              */
             kept: components["schemas"]["KeptInstance"][];
+            /**
+             * Settings
+             * @default []
+             */
+            settings: components["schemas"]["SettingChange"][];
+            /** Declared */
+            declared: {
+                [key: string]: string;
+            } | null;
             /**
              * @default {
              *       "assignments": [],
@@ -20635,6 +20649,56 @@ export interface components {
              * @default false
              */
             immutable: boolean;
+        };
+        /**
+         * SettingChange
+         * @description A difference between `iarnet.yaml` and an application's settings, and what a deployment does about it.
+         *
+         *     `before` and `after` are entries as in the file, without default values. `keep` leaves the difference, for the
+         *     `reason` given. A change that `is_early` precedes the plan's operations, and all others follow their success.
+         */
+        SettingChange: {
+            /**
+             * Key
+             * @description The section, and the entry's name in it.
+             * @example domains.shop.example.org
+             */
+            key: string;
+            /**
+             * Action
+             * @enum {string}
+             */
+            action: "create" | "update" | "remove" | "keep";
+            /** Before */
+            before: {
+                [key: string]: unknown;
+            } | null;
+            /** After */
+            after: {
+                [key: string]: unknown;
+            } | null;
+            /**
+             * Summary
+             * @default
+             * @example certificate: internal -> acme
+             */
+            summary: string;
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+            /**
+             * Location
+             * @default
+             * @example iarnet.yaml:12
+             */
+            location: string;
+            /**
+             * Is Early
+             * @default false
+             */
+            is_early: boolean;
         };
         /**
          * SharedMount

@@ -53,7 +53,12 @@ async def write(
 
 @pytest.mark.parametrize(("app", "inapplicable"), [("shop", "environment"), ("base-staging", "previews")])
 async def test_every_section_is_stored_or_reported(store: Store, app: str, inapplicable: str) -> None:
-    assert {"version", *CONFIGURATION.model_dump(exclude_defaults=True)} == AppConfiguration.model_fields.keys()
+    # A restore creates resources from their own backups.
+    assert {
+        "version",
+        "resources",
+        *CONFIGURATION.model_dump(exclude_defaults=True),
+    } == AppConfiguration.model_fields.keys()
     lost, notes = await write(store, app)
     assert lost == REPORTED | {inapplicable}
     assert "203.0.113.7" in notes

@@ -4,7 +4,7 @@ from iarnet.models.app_configuration import AppConfiguration
 from iarnet.store.tables import metadata
 
 SECTIONS = {
-    "apps": {"title", "description", "source", "overrides"},
+    "apps": {"title", "description", "source", "overrides", "declared"},
     "alert_rules": {"alert_rules"},
     "autoscalers": {"autoscalers"},
     "backup_schedules": {"backup_schedule"},
@@ -15,7 +15,7 @@ SECTIONS = {
     "job_states": {"paused_jobs"},
     "preview_policies": {"previews"},
     "push_triggers": {"push", "is_push_paused"},
-    "resource_bindings": {"bindings"},
+    "resource_bindings": {"bindings", "resources"},
     "routes": {"routes"},
     "service_configs": {"service_configs"},
     "service_keys": {"exposed_services"},

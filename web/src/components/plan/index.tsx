@@ -17,13 +17,19 @@ const OPERATION_TONES: Partial<Record<Schemas["Operation"]["kind"], Tone>> = {
   remove: "danger",
   release: "danger",
 };
+const SETTING_TONES: Partial<Record<Schemas["SettingChange"]["action"], Tone>> = {
+  create: "success",
+  update: "info",
+  remove: "danger",
+};
 
 /** Show a plan for review: its warnings and notes, where each component runs and why, and its operations. */
 export function PlanReview({ plan }: { plan: Plan }) {
   const t = useT();
+  const isUpToDate = plan.operations.length === 0 && plan.settings.every(({ action }) => action === "keep");
   return (
     <div className="flex min-w-0 flex-col gap-4">
-      {plan.operations.length === 0 && <Alert tone="success" title={t("upToDate")} />}
+      {isUpToDate && <Alert tone="success" title={t("upToDate")} />}
       {plan.irreversible_effects.length > 0 && (
         <Alert tone="warning" title={t("irreversible")}>
           {plan.irreversible_effects.map(({ description }, index) => (
@@ -32,6 +38,12 @@ export function PlanReview({ plan }: { plan: Plan }) {
         </Alert>
       )}
       <Findings warnings={plan.warnings} notes={plan.notes} />
+      {plan.settings.length > 0 && (
+        <Card>
+          <CardHeader title={t("settings")} />
+          <SettingTable settings={plan.settings} />
+        </Card>
+      )}
       {plan.placement.assignments.length > 0 && (
         <Card>
           <CardHeader title={t("placement")} />
@@ -134,6 +146,38 @@ export function PlacementTable({ placement }: { placement: Plan["placement"] }) 
                   <InlineCode text={rejection.reason} />
                 </p>
               ))}
+            </Td>
+          </tr>
+        ))}
+      </tbody>
+    </Table>
+  );
+}
+
+function SettingTable({ settings }: { settings: Plan["settings"] }) {
+  const t = useT();
+  return (
+    <Table stacked label={t("settings")}>
+      <thead>
+        <tr>
+          <Th>{t("operation")}</Th>
+          <Th>{t("setting")}</Th>
+          <Th>{t("details")}</Th>
+        </tr>
+      </thead>
+      <tbody>
+        {settings.map(({ key, action, location, summary, reason }, index) => (
+          <tr key={index} className="*:h-auto *:align-baseline">
+            <Td>
+              <Badge tone={SETTING_TONES[action]}>{t(`action.${action}`)}</Badge>
+            </Td>
+            <Td>
+              <p className="font-medium">{key}</p>
+              <p className="font-mono text-xs text-muted">{location}</p>
+            </Td>
+            <Td className="min-w-48 space-y-1 text-[13px] text-muted">
+              <p className="font-mono text-xs">{summary}</p>
+              <InlineCode text={reason} />
             </Td>
           </tr>
         ))}

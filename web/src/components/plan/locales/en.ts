@@ -1,6 +1,10 @@
 export const en = {
   upToDate: "No changes. The application is up to date.",
   operations: "Operations",
+  settings: "Settings in iarnet.yaml",
+  setting: "Setting",
+  details: "Details",
+  action: { create: "Create", update: "Update", remove: "Remove", keep: "Keep" },
   placement: "Placement",
   irreversible: "A rollback would not undo:",
   operation: "Operation",

@@ -4,6 +4,10 @@ import type { en } from "./en";
 export const zh: Translation<typeof en> = {
   upToDate: "没有变更，应用已是最新状态。",
   operations: "操作",
+  settings: "iarnet.yaml 中的设置",
+  setting: "设置",
+  details: "详情",
+  action: { create: "创建", update: "更新", remove: "移除", keep: "保留" },
   placement: "调度位置",
   irreversible: "以下影响无法通过回滚撤销",
   operation: "操作",
