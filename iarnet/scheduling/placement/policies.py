@@ -30,7 +30,7 @@ PLACEMENT_POLICIES: Mapping[PolicyName, Policy] = {
     "first-fit": Policy("The first provider with room: local, registered, then peers, each by ID.", {"origin": 1.0}),
     "bin-pack": Policy("The provider whose memory is fullest afterwards.", {"fit": 1.0, "gpu": 1.0}),
     "round-robin": Policy("The provider whose last placement is the oldest.", {"turn": 1.0}),
-    "least-loaded": Policy("The provider whose busiest resource is the least busy.", {"load": 1.0, "gpu": 0.1}),
+    "least-loaded": Policy("The provider whose scarcest capacity is the least used.", {"load": 1.0, "gpu": 0.1}),
     "weighted": Policy("A random provider, with chances in proportion to the weights.", {"weight": 1.0}),
     "geographic": Policy("The provider that is nearest to this node.", {"distance": 1.0}),
     "random": Policy("A random provider, with equal chances.", {"draw": 1.0}),
