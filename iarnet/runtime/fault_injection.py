@@ -108,8 +108,9 @@ FAULT_POINTS = MappingProxyType(
         "backup.replaced": "volume overwritten with the restored data, instances not started",
         # Deploying on push.
         "push.started": "deployment started, its delivery still pending",
-        # Deleting a preview.
+        # Applying iarnet.yaml.
         "setting.stored": "a setting of iarnet.yaml stored, the following ones not",
+        # Creating and deleting a preview.
         "preview.databases_created": "resources of a preview stored but not deployed",
         "preview.expired": "preview marked for deletion, its deletion not started",
         # Rolling out a revision.
