@@ -208,10 +208,10 @@ def test_private_image_on_the_engine_needs_a_credential_in_each_project(
             engine.remove_image(name, force=True)
 
 
-def test_volume_with_the_same_engine_name_is_not_mounted(
+def test_volumes_with_ambiguous_names_are_separate(
     node: NodeProcess, victim: Member, attacker: Member, engine: docker.APIClient, repositories: Path
 ) -> None:
-    """The names of an application, a component and a volume are joined with hyphens."""
+    """Joined with hyphens, the names of application, component and volume would be the same."""
     command, volumes = "sh -c 'echo treasure >> /data/file; sleep 1000000'", "{data: /data}"
     own, failure = victim.deploy("vol-a", application(repositories / "own", worker("db", command, volumes=volumes)))
     assert not failure
@@ -219,7 +219,13 @@ def test_volume_with_the_same_engine_name_is_not_mounted(
         lambda: engine.exec_start(engine.exec_create(inspect_instance(engine, node, own)["Id"], "ls /data")), "a file"
     )
     source = application(repositories / "thief", worker("a", command, volumes="{db-data: /data}"))
-    assert "was not created for this component" in attacker.deploy("vol", source)[1]
+    other, failure = attacker.deploy("vol", source)
+    assert not failure
+    first, second = (
+        {each["Source"] for each in inspect_instance(engine, node, app)["Mounts"]} for app in (own, other)
+    )
+    assert second
+    assert first.isdisjoint(second)
     assert attacker.api("POST", "/apps", {"name": own, "url": source.url}).status_code == 409
     assert read_file(engine, node, own, "/data/file") == "treasure\n"
 
