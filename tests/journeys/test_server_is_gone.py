@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import httpx
+import pytest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.support.data.backups import require_restic
@@ -86,6 +87,7 @@ PAYMENT_KEY = "sk-live-4c1d7e"
 DOMAIN = {"Host": "shop.example.org"}
 
 
+@pytest.mark.timeout(900)  # the default would end it before the deadlines of its own steps
 def test_server_is_gone(tmp_path: Path) -> None:
     require_restic()
     with create_cluster(tmp_path) as cluster, run_s3_server(tmp_path / "s3", cluster.internet.add_host()) as s3:
