@@ -88,12 +88,12 @@ async def test_no_reset_repeats_a_deletion_or_a_restore(running: NodeProcess, re
     client, finished = await connect_client(running), list[Run]()
     url = application(repositories / "ledger", worker("db", volumes="{data: /data}", stop_grace_period="0s")).url
     await run("change.ledger", "deploy", url, "--set", "db.env.MODE=old")
-    await run("change.ledger", "delete", "ledger", "--yes", "--delete-data")
+    await run("change.ledger", "apps", "rm", "ledger", "--yes", "--delete-data")
     await run("change.cache", "resources", "create", "redis", "cache")
     await run("change.cache", "resources", "rm", "cache", "--yes", "--delete-data")
     running.ok("deploy", url)
     running.ok("resources", "create", "redis", "cache")
-    await run("bind.ledger", "resources", "bind", "cache", "ledger")
+    await run("bind.ledger", "resources", "bind", "-a", "ledger", "cache")
     await run("rotate.cache", "resources", "rotate", "cache", "--yes")
     await run("change.ledger", "backups", "create", "ledger")
     (backup,) = running.api("GET", "/api/v1/backups?app=ledger").json()["backups"]
