@@ -4,7 +4,7 @@ import asyncio
 import json
 from contextlib import suppress
 
-from starlette.websockets import WebSocket, WebSocketDisconnect
+from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
 
 from api.errors import log_internal_error, to_problem_details
 from iarnet.errors import IarnetError
@@ -20,9 +20,7 @@ async def relay_exec_session(socket: WebSocket, exec_session: ExecSession) -> No
     input_task = asyncio.create_task(_forward_input(socket, exec_session))
     try:
         with suppress(WebSocketDisconnect):
-            while (chunk := await exec_session.read()).data:
-                await socket.send_bytes(encode_exec_frame(_OUTPUT_CHANNELS[chunk.stream], chunk.data))
-            await _close_with_status(socket, {"exit_code": await exec_session.exit_code()})
+            await _forward_output(socket, exec_session)
     finally:
         input_task.cancel()
         exec_session.close()
@@ -35,9 +33,20 @@ async def close_websocket_with_error(socket: WebSocket, error: Exception) -> Non
 
 
 async def _close_with_status(socket: WebSocket, status: dict[str, object]) -> None:
-    """Send the final status and close the socket."""
+    """Send the final status and close the socket, unless either side has closed it."""
+    if WebSocketState.DISCONNECTED in (socket.client_state, socket.application_state):
+        return
     await socket.send_bytes(encode_exec_frame(STATUS, json.dumps(status).encode()))
     await socket.close()
+
+
+async def _forward_output(socket: WebSocket, exec_session: ExecSession) -> None:
+    try:
+        while (chunk := await exec_session.read()).data:
+            await socket.send_bytes(encode_exec_frame(_OUTPUT_CHANNELS[chunk.stream], chunk.data))
+        await _close_with_status(socket, {"exit_code": await exec_session.exit_code()})
+    except IarnetError as error:
+        await close_websocket_with_error(socket, error)
 
 
 async def _forward_input(socket: WebSocket, exec_session: ExecSession) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from iarnet.errors import ProviderUnavailable
 from iarnet.models.instance import OutputChunk
 from iarnet.providers.docker.exec_stream import STDOUT_STREAM_ID, ExecStream, open_exec_stream
 from iarnet.providers.docker_engine.client import DockerEngineClient
@@ -43,8 +44,15 @@ class DockerExecSession:
         await self.engine.query(lambda c: c.exec_resize(self.stream.id, height=rows, width=columns))
 
     async def exit_code(self) -> int:
-        """Return the exit code that the engine recorded for the exec instance."""
-        return int((await self.engine.query(lambda c: c.exec_inspect(self.stream.id)))["ExitCode"])
+        """Return the exit code. Raises `ProviderUnavailable` if the connection ended before the command did."""
+        code = (await self.engine.query(lambda c: c.exec_inspect(self.stream.id)))["ExitCode"]
+        if code is None:
+            raise ProviderUnavailable(
+                "The connection to the command was lost before it exited.",
+                where="Docker engine",
+                hint="The command may still be running. Check its effects before you run it again.",
+            )
+        return int(code)
 
     def close(self) -> None:
         """Close the connection to the command."""

@@ -50,6 +50,16 @@ def test_ignores_stdin_without_terminal(shop: NodeProcess) -> None:
     assert (done.returncode, done.stdout) == (0, b"")
 
 
+def test_killed_client_is_not_an_internal_error(shop: NodeProcess) -> None:
+    line = [*COMMAND, "-i", "web", "sh", "-c", "echo ready; cat; touch /tmp/closed; sleep 600"]
+    with subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=shop.environment) as client:
+        assert client.stdout is not None
+        assert client.stdout.readline() == b"ready\n"
+        client.kill()
+    until(lambda: shop.cli(*COMMAND[1:], "web", "ls", "/tmp/closed").code == 0, "the command's input is closed")
+    assert "exec_websocket.py" not in shop.log.read_text()
+
+
 def test_forwards_terminal_size_and_interrupt(shop: NodeProcess) -> None:
     ours, its = pty.openpty()
     ioctl(its, TIOCSWINSZ, pack("HHHH", 45, 123, 0, 0))
