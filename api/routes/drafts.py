@@ -204,7 +204,12 @@ async def _export_settings(context: ApiContext, principal: Principal, app: str) 
     for key in configuration.list_entries():
         action = _READ_ACTIONS.get(key.partition(".")[0], "app.read")
         authorize(principal, action, Resource(kind="app", name=app, project=project))
-    return export_settings(configuration)
+    content, notes = export_settings(configuration)
+    for name in configuration.resources:
+        if any(each.enabled for each in await context.store.backup_policies.list_schedules(app=name)):
+            command = f"iarnet backups schedules set {name}"
+            notes += (f"The file lacks the backup schedule of {name}. On another node, run `{command}`.",)
+    return content, notes
 
 
 async def _verify_export(

@@ -82,6 +82,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
                 "cpu": float(format_milli_units(resources.cpu_millis) or 0) or None,
                 "memory": _format_size(resources.memory_bytes),
                 "storage": _format_size(resources.storage_bytes),
+                "shared_memory": _format_size(container.shm_bytes or 0),
                 "gpu": resources.gpu_millis / 1000 or None,
                 "bandwidth": format_bandwidth(container.bandwidth_bps) if container.bandwidth_bps else None,
             }

@@ -129,6 +129,8 @@ def test_resource_replaces_a_compose_service_and_follows_its_settings(node: Node
     node.ok("deploy", "till")
     assert get(node, "resources/sales")["config"]["memory"] == "300Mi"
     assert node.ok("--json", "plan", "till").json["settings"] == []
+    node.ok("backups", "schedules", "set", "sales", "--every", "6")
+    assert "lacks the backup schedule of sales" in " ".join(node.ok("apps", "export", "till").err.split())
     source.write("iarnet.yaml", "").commit()
     node.ok("deploy", "till")
     assert node.containers("till").keys() == {"web"}
