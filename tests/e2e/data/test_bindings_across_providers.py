@@ -119,3 +119,10 @@ def test_client_reaches_its_resource_from_every_provider(
     assert run_script('echo "$VAULT_URL"') == ""
     networks = ("network", "ls", "--quiet", "--filter=label=iarnet.app=safe")
     until(lambda: not hub.engine.docker(*networks).strip(), "the unused tunnel is removed", WITHIN_S)
+
+    # The file creates and binds a resource on the other provider.
+    settings = "resources: {locker: {type: vault, placement: {provider: other}}}\nbindings: [{resource: locker}]\n"
+    source.replace("iarnet.yaml", "components:", f"{settings}components:").commit()
+    hub.ok("deploy", "caller", "--set=web.placement.provider=")
+    until(lambda: run_script('timeout 5 wget -qO- "$VAULT_URL"') == "ok", "the client connects", WITHIN_S)
+    assert "No changes." in hub.ok("plan", "caller").out
