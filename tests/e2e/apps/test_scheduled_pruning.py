@@ -25,7 +25,7 @@ def list_reports(node: NodeProcess, scope: str) -> list[Any]:
 
 def test_automatic_removals_have_a_history(tmp_path: Path, docker_url: str, repositories: Path) -> None:
     def list_removed(scope: str, key: str) -> list[Any]:
-        return [item for report in list_reports(node, scope) for item in report[key]]
+        return [item for report in list_reports(node, scope) for item in report[key] or ()]
 
     def trigger(scope: str) -> int:
         return node.temporal("schedule", "trigger", "--schedule-id", f"prune.{scope}.{node.name}").code
