@@ -55,6 +55,7 @@ nav:
           - how-to/beyond-one-machine.md
       - Deploy:
           - how-to/deploy-your-own.md
+          - how-to/deploy-without-git.md
           - how-to/declare-an-application.md
           - how-to/private-repositories.md
           - how-to/environment-variables.md

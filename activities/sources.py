@@ -40,7 +40,8 @@ class SourceActivities:
         """
         async with auto_heartbeat():
             apps = self._store.apps
-            app = await (apps.create(request.app, request.git) if request.git else apps.get(request.app))
+            created = request.git if request.mode == "update" else None
+            app = await (apps.create(request.app, created) if created else apps.get(request.app))
             git = _effective_git_source(app, request)
             before = await self._store.revisions.get_source(request.app)
             if before is None and activity.info().workflow_type == "ImportApp":
@@ -51,12 +52,12 @@ class SourceActivities:
                 if app.status == "importing":
                     await self._report_failed_attempt(app, error)
                 if may_be_last_attempt(error):
-                    if request.git and git == app.git:
+                    if created and git == app.git:
                         await self._discard(app)
                     await self._end_first_import(app)
                 raise
             fault_injection.crash_if_fault_armed("source.fetched")
-            if git != app.git:
+            if git != app.git and request.mode != "fetch-only":
                 await self._update_credential(app, git)
                 await apps.set_git(request.app, git)
             await self._store.revisions.save_source(source.model_copy(update={"fetched_at": self._clock()}))
@@ -140,4 +141,6 @@ class SourceActivities:
 def _effective_git_source(app: App, request: ImportRequest) -> GitSource:
     """Return the Git source to fetch, with the application's credential as the default."""
     git = request.git or app.git
+    if git.url != app.git.url:
+        return git
     return git.model_copy(update={"credential": git.credential or app.git.credential})

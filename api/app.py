@@ -97,6 +97,7 @@ from api.routes import (
     temporal,
     tokens,
     traffic_routes,
+    uploads,
     usage,
     users,
     volumes,
@@ -201,7 +202,7 @@ ROUTERS = (
     compat_tasks.router,
     compat_claims.router,
     *map(_create_compat_alias, _GATEWAY_ROUTERS),
-    *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
+    *(node.router, apps.router, uploads.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router, env.router),
     *_GATEWAY_ROUTERS,
     firewall.router,
@@ -278,7 +279,10 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 allowed_hosts=context.allowed_hosts,
             ),
             Middleware(StreamRevocationMiddleware),
-            Middleware(BodyLimitMiddleware, path_limits=public_limits | task_files.BODY_LIMITS | push.BODY_LIMITS),
+            Middleware(
+                BodyLimitMiddleware,
+                path_limits=public_limits | task_files.BODY_LIMITS | uploads.BODY_LIMITS | push.BODY_LIMITS,
+            ),
             Middleware(IdempotencyMiddleware, routes=routes),
         ],
     )

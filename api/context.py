@@ -29,6 +29,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduler import PolicyName
 from iarnet.models.source import GitSource, RemoteRefs
+from iarnet.models.upload import UploadLimits
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.monitoring.alerts.sender import NotificationSender
 from iarnet.monitoring.host_monitor import HostMonitor
@@ -126,6 +127,7 @@ class ApiContext:
     check_temporal_database: Callable[[], None] | None = None
     allowed_hosts: tuple[str, ...] = ()
     shared_git_directory: Path | None = None
+    upload_limits: UploadLimits = field(default_factory=UploadLimits)
     network_pool: str = "10.210.0.0/16"
     trace_viewer_url: str = ""
     backup_dir: Path = Path("backups")

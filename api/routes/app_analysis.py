@@ -55,7 +55,10 @@ async def import_app(
         credential or git.credential,
         git.subdir,
     )
-    run = await starter.import_app(ImportRequest(app=app, git=requested if requested != git else None), requested.ref)
+    request = ImportRequest(
+        app=app, git=requested if requested != git else None, mode="fetch-only" if body.fetch_only else "update"
+    )
+    run = await starter.import_app(request, requested.ref)
     response.headers["Location"] = run.follow
     return run
 

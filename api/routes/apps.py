@@ -1,5 +1,6 @@
 """Routes that list, create, describe and delete applications."""
 
+from contextlib import suppress
 from typing import Annotated
 
 from fastapi import APIRouter, Query, Request, Response
@@ -88,7 +89,7 @@ async def list_apps(
 async def create_app(
     body: CreateAppBody, context: ContextDep, scope: SecretScopeDep, starter: StarterDep, response: Response
 ) -> AppAccepted:
-    """Create an application from a Git repository in the selected project, and start its import."""
+    """Create an application from a Git repository or an upload in the selected project, and start its import."""
     git = await resolve_git_source(scope, body.url, body.ref, body.credential, body.subdir)
     name = body.name or derive_name("", body.url)
     app, run = await create_and_import_app(
@@ -100,6 +101,7 @@ async def create_app(
         principal=scope.principal,
         project=scope.project,
         description=body.description,
+        replace=body.replace,
     )
     response.headers["Location"] = run.follow
     return AppAccepted(app=app.name, **run.model_dump())
@@ -208,11 +210,17 @@ async def create_and_import_app(
     principal: Principal,
     project: str,
     description: str = "",
+    replace: bool = False,
 ) -> tuple[App, RunAccepted]:
     """Store an application, then start its import.
 
-    If the node crashes in between, the startup sweep starts the missing run.
+    If the node crashes in between, the startup sweep starts the missing run. With `replace`, an uploaded
+    application of the project may get another source. Any other has triggers and previews that need its repository.
     """
+    with suppress(NotFound):
+        app = await store.apps.get(name)
+        if replace and app.project == project and app.git.is_upload and app.git.url != git.url:
+            return app, await starter.import_app(ImportRequest(app=name, git=git, mode="replace"), git.ref)
     take_from = principal.list_projects("app.delete")
     app = await store.apps.create(name, git, title, description, project=project, take_from=take_from)
     fault_injection.crash_if_fault_armed("app.created")

@@ -103,6 +103,9 @@ async def enable_push(
 ) -> PushView:
     """Replace the settings. A new webhook gets a secret, which only this response contains."""
     state = await context.store.apps.get(app)
+    if state.git.is_upload:
+        hint = f"Give it a Git repository with `iarnet deploy URL -a {app}`."
+        raise Conflict(f"{app} was uploaded, so no push can change it.", where=app, hint=hint)
     if is_full_sha(state.git.ref):
         hint = f"Select a branch or tag with `iarnet deploy {app} --ref REF`."
         raise Conflict(f"{app} is pinned to a commit, which no push can change.", where=app, hint=hint)

@@ -76,7 +76,7 @@ class WorkflowStarter:
 
     async def import_app(self, request: ImportRequest, ref: str) -> RunAccepted:
         """Start an import, or join the running import of the same ref."""
-        run_id = import_workflow_id(request.app, ref)
+        run_id = import_workflow_id(request.app, ref if request.mode == "update" else f"{request.mode}.{ref}")
         return await self._start_or_join(
             "ImportApp", request, run_id, request.app, f"import {request.app} {ref}".strip()
         )

@@ -18,7 +18,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.base import NAME_PATTERN, STRICT_NUMBER, AppName, ComponentName, PlainText, StrictBoolean, Value
 from iarnet.models.credential import Destinations
 from iarnet.models.domains import CertificateKind
-from iarnet.models.source import GitSource
+from iarnet.models.source import UPLOAD_URL_PREFIX, GitSource
 from iarnet.models.traffic import DomainName, PortOrFirst, RouteSpec
 from iarnet.models.variables import VARIABLE_NAME_PATTERN
 from iarnet.models.workflow_io import FailurePolicy
@@ -104,6 +104,9 @@ class CreateAppBody(Value):
     ref: str = Field(default="", max_length=255, examples=["main"])
     credential: SecretName | None = Field(default=None, examples=["credentials/github"])
     subdir: PlainText = ""
+    replace: StrictBoolean = Field(
+        default=False, description="If an uploaded application has this name, give it this source."
+    )
 
 
 class AppPatch(Value):
@@ -118,6 +121,7 @@ class ImportBody(Value):
 
     ref: str | None = Field(default=None, max_length=255)
     credential: SecretName | None = None
+    fetch_only: StrictBoolean = Field(default=False, description="Use them for this import only.")
 
 
 class VariablesBody(Value):
@@ -335,7 +339,11 @@ def build_git_source(url: str, ref: str, credential: str | None = None, subdir: 
 
     Whether `file` and `http` URLs are allowed is decided by the import. Raises `InvalidUrl` or `InvalidInput`.
     """
-    parse_repository_url(url, allow_file=True, allow_http=True)
+    if not url.startswith(UPLOAD_URL_PREFIX):
+        parse_repository_url(url, allow_file=True, allow_http=True)
+    elif credential or not re.fullmatch(r"[A-Za-z0-9_.:/-]+", url):
+        hint = "Use a name such as upload:shop, with the commit of an upload as the ref."
+        raise InvalidInput("An upload takes a plain name and no credential.", where="url", hint=hint)
     return GitSource(url=url, ref=validate_ref(ref), credential=credential, subdir=_normalize_subdir(subdir))
 
 

@@ -5,12 +5,15 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
 from itertools import pairwise
+from pathlib import Path
 from typing import Annotated, Any, get_args
 
 import typer
 from typer.models import ArgumentInfo
 
+from iarnet.cli.arguments import is_app_name
 from iarnet.cli.checkout import Checkout, find_checkout
+from iarnet.cli.directory_links import find_linked_directory, has_directory_links
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
@@ -36,15 +39,21 @@ def add_app_selection(command: Callable[..., None]) -> Callable[..., None]:
         return command
     default = parameters[name].default
     is_required = default is inspect.Parameter.empty
+    creates_app = "|" in str(arguments[name].metavar) and "name" in parameters
 
     @wraps(command)
     def run(ctx: typer.Context, *, app_option: str | None = None, all_apps: bool = False, **values: Any) -> None:
+        if creates_app and app_option and values[name] and not (is_app_name(values[name]) or values["name"]):
+            values["name"], app_option = app_option, None  # as in `deploy . -a shop`
         named = {values.get(name), app_option} - {None}
         if "" in named:  # An unset shell variable must not select the directory's application.
             ctx.fail("The name of the application is empty.")
         if len(named) + all_apps > 1:
             ctx.fail("Name the application only once." + _describe_options(values))
         app = next(iter(named), None)
+        if not app and creates_app:
+            is_new = values["image"] is not None or values["name"]
+            app = "." if is_new else _infer_app(ctx, [], is_required=True, fallback=".")
         if not app and (is_required or not (all_apps or any(map(values.get, _OTHER_SUBJECTS)))):
             given = (values.get(each) or () for each in arguments)
             words = [word for each in given for word in ([each] if isinstance(each, str) else each)]
@@ -97,11 +106,13 @@ def _describe_options(values: dict[str, Any]) -> str:
     return "".join(f" Select a {name} with --{name}." for name in ("component", "revision") if name in values)
 
 
-def _infer_app(ctx: typer.Context, words: list[str], *, is_required: bool) -> str | None:
+def _infer_app(ctx: typer.Context, words: list[str], *, is_required: bool, fallback: str = "") -> str | None:
     session = get_session(ctx)
     checkout = find_checkout(session.cwd)
-    apps = session.client.get("apps")["apps"] if checkout else []
-    matches = _list_directory_apps(session, checkout, apps) if checkout else []
+    apps = session.client.get("apps")["apps"] if checkout or has_directory_links(session) else []
+    matches = _list_directory_apps(session, checkout, apps)
+    if fallback and not matches:
+        return fallback
     if len(matches) != 1:
         if is_required:
             ctx.fail(_describe_missing_app(ctx, matches))
@@ -119,13 +130,12 @@ def _infer_app(ctx: typer.Context, words: list[str], *, is_required: bool) -> st
     return app
 
 
-def _list_directory_apps(session: CliSession, checkout: Checkout, apps: list[schemas.AppView]) -> list[str]:
-    """Return the applications that are deployed from the nearest directory of this checkout, without previews."""
+def _list_directory_apps(session: CliSession, checkout: Checkout | None, apps: list[schemas.AppView]) -> list[str]:
+    """Return the applications that are deployed from the nearest directory around this one, without previews."""
     directories = {
         app["name"]: directory
         for app in apps
-        if checkout.is_of(app["git"]["url"])
-        and session.cwd.is_relative_to(directory := checkout.root / app["git"]["subdir"])
+        if (directory := _find_app_directory(session, checkout, app)) and session.cwd.is_relative_to(directory)
     }
     nearest = max(directories.values(), default=None)
     names = sorted(name for name, directory in directories.items() if directory == nearest)
@@ -135,10 +145,16 @@ def _list_directory_apps(session: CliSession, checkout: Checkout, apps: list[sch
     return sorted({*names} - {each["app"] for each in environments if each["kind"] == "preview"})
 
 
+def _find_app_directory(session: CliSession, checkout: Checkout | None, app: schemas.AppView) -> Path | None:
+    if checkout and checkout.is_of(app["git"]["url"]):
+        return checkout.root / app["git"]["subdir"]
+    return find_linked_directory(session, app)
+
+
 def _describe_missing_app(ctx: typer.Context, matches: list[str]) -> str:
     if matches:
         return f"This directory has several applications: {', '.join(matches)}. Select one with -a APP."
     message = "No application is deployed from this directory. Name one with -a APP; `iarnet apps` lists them."
-    if ctx.parent is ctx.find_root() and ctx.info_name in ("deploy", "analyze"):
-        return f"{message} For the repository in this directory, run `iarnet {ctx.info_name} .`."
+    if ctx.parent is ctx.find_root() and ctx.info_name == "analyze":
+        return f"{message} For the files in this directory, run `iarnet analyze .`."
     return message

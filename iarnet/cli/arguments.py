@@ -1,5 +1,6 @@
 """Arguments and options shared by several commands, and their parsers."""
 
+import os
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
@@ -104,7 +105,7 @@ KeepContainersOption = Annotated[
 ]
 YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation prompt.")]
 NameOption = Annotated[
-    str | None, typer.Option(metavar="NAME", help="Application name. Defaults to the repository name.")
+    str | None, typer.Option(metavar="NAME", help="Application name. Defaults to that of the source.")
 ]
 RefOption = Annotated[str, typer.Option(metavar="REF", help="Branch, tag or commit. Defaults to the default branch.")]
 CredentialOption = Annotated[
@@ -197,8 +198,13 @@ def validate_component_name(text: str) -> str:
 
 def to_repository_url(text: str, cwd: Path) -> str:
     """Return a repository URL for the node; a local directory becomes a `file://` URL."""
-    path = (cwd / Path(text).expanduser()) if not re.match(r"[a-z+]+://|[^/]+@[^/]+:", text) else None
-    return f"file://{path.resolve()}" if path and path.is_dir() else text
+    return f"file://{path}" if (path := find_directory(text, cwd)) else text
+
+
+def find_directory(text: str, cwd: Path) -> Path | None:
+    """Return the resolved directory that an argument names, or None if it is a URL or there is none."""
+    path = cwd / os.path.expanduser(text)
+    return path.resolve() if text and not re.match(r"[a-z+]+://|[^/]+@[^/]+:", text) and os.path.isdir(path) else None
 
 
 def confirm_action(session: CliSession, question: str, *, yes: bool) -> None:

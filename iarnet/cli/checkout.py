@@ -12,10 +12,11 @@ _NETWORK_URL = re.compile(r"(?:\w+://(?:[^/@]*@)?([^/@]+?)(?::\d+)?/|(?:[^/@:]*@
 
 @dataclass(frozen=True)
 class Checkout:
-    """The top directory of a work tree, and the URL of its remote `origin` or ""."""
+    """The top directory of a work tree, the URL of its remote `origin` or "", and the directory of its index."""
 
     root: Path
     origin: str
+    git_directory: Path
 
     def is_of(self, url: str) -> bool:
         """Return whether `url` names this directory or its origin, by any protocol."""
@@ -25,20 +26,25 @@ class Checkout:
 def find_checkout(directory: Path) -> Checkout | None:
     """Return the checkout that contains `directory`. Like Git, ignore one that belongs to another user."""
     root = next((each for each in (directory, *directory.parents) if os.path.exists(each / ".git")), None)
-    if root is None or (root / ".git").lstat().st_uid != os.geteuid():
+    if root is None or (os.name == "posix" and (root / ".git").lstat().st_uid != os.geteuid()):
         return None
     git_directory = root / ".git"
-    if link := _read(git_directory):  # a linked work tree or a submodule
+    if link := read_small_file(git_directory):  # a linked work tree or a submodule
         git_directory = root / link.removeprefix("gitdir: ")
-        git_directory /= _read(git_directory / "commondir")
-    origin = _ORIGIN.search(_read(git_directory / "config"))
-    return Checkout(root, origin[1].strip()[:2048] if origin else "")
+    origin = _ORIGIN.search(read_small_file(git_directory / read_small_file(git_directory / "commondir") / "config"))
+    return Checkout(root, origin[1].strip()[:2048] if origin else "", git_directory)
 
 
-def _read(file: Path) -> str:
+def is_bare_repository(directory: Path) -> bool:
+    """Return whether a directory is a Git repository without a work tree."""
+    return all((directory / name).exists() for name in ("HEAD", "objects", "refs"))
+
+
+def read_small_file(file: Path) -> str:
+    """Return a file's text without surrounding white space, or "" if it is missing, large or not regular."""
     try:
         # Pipes, devices and the files of /proc have the size 0, and reading them may never end.
-        return file.read_text().strip() if 0 < file.stat().st_size <= _MAX_BYTES else ""
+        return file.read_text("utf-8").strip() if 0 < file.stat().st_size <= _MAX_BYTES else ""
     except (OSError, ValueError):
         return ""
 

@@ -113,11 +113,6 @@ _SYNONYMS = {
     "volumes": "vol pv pvc disk",
 }
 
-IMAGE_ADVICE = (
-    "An application is deployed from a Git repository: commit a Compose file that names the image, and run "
-    "`iarnet deploy URL`. To run an image once, use `iarnet run IMAGE`."
-)
-
 # A pattern for `COMMAND OPTION`, an option that the command must have, and the advice. The first match applies.
 _OPTION_ADVICE = (
     ("run (-a|--app)", "", "To run a command of an application, use `iarnet tasks jobs run COMPONENT COMMAND`."),
@@ -129,7 +124,7 @@ _OPTION_ADVICE = (
     ("exec (-c|-C|--container|--component|--command)", "", "Use `iarnet exec COMPONENT COMMAND`."),
     ("logs (-p|--previous)", "", "`iarnet logs` includes the lines of former instances."),
     ("logs --no-tail", "", "`iarnet logs` returns at once unless you pass --follow."),
-    (".* (-i|--image)", "--set", IMAGE_ADVICE),
+    (".* (-i|--image)", "--set", "Use `iarnet deploy --image IMAGE`, or --set COMPONENT.image=IMAGE."),
     (".* (--replicas|--count)", "--app", "Use `iarnet scale COMPONENT=N`, such as web=3."),
     ("(deploy|scale) --(vm-.*|memory|cpus?|size)", "", "Use `iarnet deploy --set COMPONENT.memory=1Gi`, or .cpu=2."),
     (".* --dry-run", "--fetch", "Use `iarnet plan`."),

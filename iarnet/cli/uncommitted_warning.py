@@ -4,17 +4,18 @@ import shutil
 from contextlib import suppress
 from pathlib import Path
 
+from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
 from iarnet.errors import SourceError
 
 _GIT_TIMEOUT_S = 5.0
 
 
-def warn_about_uncommitted_changes(session: CliSession, app: str) -> None:
-    """Warn that uncommitted changes won't be deployed. Raises `NotFound` for an unknown application."""
-    if session.output.json or not session.client.is_local:
+def warn_about_uncommitted_changes(session: CliSession, app: schemas.AppView) -> None:
+    """Warn that uncommitted changes won't be deployed."""
+    source = app["git"]
+    if session.output.json or not session.client.is_local or not source["url"].startswith(("file://", "/")):
         return
-    source = session.client.get("apps", app)["git"]
     directory = Path(source["url"].removeprefix("file://"))
     git = shutil.which(session.settings.git.binary)
     if not git or not directory.is_absolute() or not (directory / ".git").exists():

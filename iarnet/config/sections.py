@@ -12,6 +12,7 @@ from iarnet.models.base import Value
 from iarnet.models.firewall import Cidr
 from iarnet.models.registry import validate_registry_prefix
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
+from iarnet.models.upload import UploadLimits
 
 _ADDRESS_FORMAT_ERROR = "must look like :8083, 127.0.0.1:8083 or [::1]:8083"
 
@@ -495,6 +496,12 @@ class GitSettings(Value):
     allow_private_hosts: bool = Field(default=False, description="allow hosts in private and loopback networks")
     max_bytes: SizeBytes = Field(default=GIB, gt=0, description="maximum repository size")
     max_files: int = Field(default=200_000, gt=0, description="maximum number of files in a commit")
+    max_upload_size: SizeBytes = Field(
+        default=UploadLimits().max_bytes, gt=0, description="maximum size of an uploaded directory"
+    )
+    max_upload_storage: SizeBytes = Field(
+        default=UploadLimits().max_project_bytes, gt=0, description="maximum size of all uploads of a project"
+    )
     timeout_s: float = Field(default=300.0, gt=0, le=590, description="timeout of one fetch in seconds, at most 590")
     ca_bundle: FilePath | None = Field(default=None, description="CA certificates to trust for HTTPS (PEM)")
     proxy: str = Field(default="", description="proxy URL for HTTPS")

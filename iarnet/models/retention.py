@@ -11,7 +11,9 @@ from iarnet.models.plan import ChangeCause
 MAX_PRUNED_ITEMS = 2000
 """Keeps a report within the size limit of a workflow's result."""
 
-PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event", "saved-files"]
+PrunedKind = Literal[
+    "image", "build-cache", "commit", "revision", "deployment", "import", "upload", "event", "saved-files"
+]
 PruneScope = Literal["retention", "images", "backups", "deleted-files"]
 """All that the retention policy covers, only its images and build cache, or deleted backups or saved files."""
 

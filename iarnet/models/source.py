@@ -5,6 +5,8 @@ from pydantic.json_schema import SkipJsonSchema
 
 from iarnet.models.base import AppName, Timestamp, Value
 
+UPLOAD_URL_PREFIX, IMAGE_URL_PREFIX = "upload:", "upload:image/"
+
 
 class GitSource(Value):
     """A Git repository and the part of it to deploy.
@@ -12,7 +14,7 @@ class GitSource(Value):
     `ref` is a branch, tag or commit; empty selects the default branch. `credential` is the name of a stored secret (a
     token for HTTPS, a private key for SSH), never the value. `subdir` restricts the application to a directory of the
     repository. With a `declaration`, the source is generated: that text is its `iarnet.yaml`, and `url` only
-    names it.
+    names it. A `url` that begins with `upload:` is also only a name, and `ref` is then the commit of an upload.
     """
 
     url: str = Field(min_length=1, max_length=2048)
@@ -20,6 +22,11 @@ class GitSource(Value):
     credential: str | None = None
     subdir: str = ""
     declaration: SkipJsonSchema[str] = Field(default="", repr=False, exclude_if=lambda text: not text)
+
+    @property
+    def is_upload(self) -> bool:
+        """Whether the code is in the node's store instead of a Git repository."""
+        return self.url.startswith(UPLOAD_URL_PREFIX)
 
 
 class SourceEdit(Value):

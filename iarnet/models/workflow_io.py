@@ -17,10 +17,14 @@ FailurePolicy = Literal["rollback", "hold", "auto"]
 
 
 class ImportRequest(WorkflowRequest):
-    """Input of `ImportApp`. Without `git`, the app's current source is fetched again."""
+    """Input of `ImportApp`. Without `git`, the app's current source is fetched again.
+
+    `git` becomes the app's source unless `mode` is `fetch-only`. `update` refuses one with another URL.
+    """
 
     app: AppName
     git: GitSource | None = None
+    mode: Literal["update", "replace", "fetch-only"] = "update"
 
 
 class ImportAppResult(Value):

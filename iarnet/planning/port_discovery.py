@@ -12,13 +12,15 @@ from iarnet.models.plan import Operation, PortDiscovery
 _ROLE_DETECTORS = ("procfile", "platforms", "render", "kamal", "kubernetes")
 
 
-def list_portless_components(revision: Revision, previous: Revision | None) -> list[Component]:
-    """Return the new components that are built from source, have no port and use no known framework."""
+def list_portless_components(
+    revision: Revision, previous: Revision | None, *, with_images: bool = False
+) -> list[Component]:
+    """Return the new components that have no port and use no known framework. By default, only built ones count."""
     awaited = {edge.to for edge in revision.edges if edge.condition == "completed"}
     return [
         each
         for each in revision.components
-        if each.build
+        if (each.build or with_images)
         and not (each.ports or each.framework or each.name in awaited)
         and not (previous and previous.get_component(each.name))
     ]

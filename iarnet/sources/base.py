@@ -1,13 +1,14 @@
 """Interfaces for fetching repositories and reading their file trees."""
 
 import re
-from collections.abc import AsyncIterable, AsyncIterator, Collection, Mapping, Sequence
+from collections.abc import AsyncIterable, AsyncIterator, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import IO, Protocol
+from typing import IO, NamedTuple, Protocol
 
 from iarnet.models.code import CommitDiff, EditCommit, FileContent, FileListing
 from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
+from iarnet.models.upload import Upload
 
 
 class SourceTree(Protocol):
@@ -96,6 +97,47 @@ class CommitArchiving(SourceStore, Protocol):
 
     async def import_commit(self, source: SourceSnapshot, archive: AsyncIterable[bytes]) -> None:
         """Store the untrusted output of `export_commit` as if it had been fetched. Raises `SourceError`."""
+        ...
+
+
+class BlobChunk(NamedTuple):
+    """A part of the content of an uploaded file. An empty file has one empty chunk."""
+
+    blob: str
+    position: int
+    is_last: bool
+    data: bytes
+
+
+class UploadRepository(Protocol):
+    """Storage of uploads by their commits. A project stores each content once, and shares none with another."""
+
+    async def get_project(self, app: str) -> str:
+        """Return the project whose uploads an application may use. Raises `NotFound`."""
+        ...
+
+    async def put(self, project: str, commit: str, upload: Upload, max_project_bytes: int) -> None:
+        """Store a list of files, which keeps their blobs. Idempotent. Raises `InsufficientCapacity`."""
+        ...
+
+    async def find(self, project: str, commit: str) -> Upload | None:
+        """Return a list of files, whose content may still be missing."""
+        ...
+
+    async def list_missing(self, project: str, upload: Upload) -> list[str]:
+        """Return the blobs of an upload that are not completely stored."""
+        ...
+
+    async def put_chunks(self, project: str, chunks: Iterator[BlobChunk], max_project_bytes: int) -> None:
+        """Store verified chunks, in order. The iterator may block. Idempotent. Raises `InsufficientCapacity`."""
+        ...
+
+    def read_chunks(self, project: str, blobs: Collection[str]) -> AsyncIterator[BlobChunk]:
+        """Yield the chunks of one blob after another."""
+        ...
+
+    async def delete_unused(self, *, dry_run: bool = False) -> int:
+        """Delete and count the uploads that are an hour old and that no application or import refers to."""
         ...
 
 

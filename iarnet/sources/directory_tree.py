@@ -13,6 +13,7 @@ from iarnet.sources.base import SourceTree
 
 MAX_FILES = 200_000
 _CHUNK_BYTES = 1 << 20
+_OPEN_FLAGS = sum(getattr(os, name, 0) for name in ("O_NOFOLLOW", "O_NONBLOCK", "O_BINARY"))
 
 
 class _Entry(NamedTuple):
@@ -23,17 +24,25 @@ class _Entry(NamedTuple):
 class DirectoryTree:
     """A `SourceTree` over the regular files of a directory, excluding symlinks and `.git`.
 
-    `hash` covers the paths, contents and modes of the files.
+    `hash` covers the paths, contents and modes of the files. `only` limits the tree to these paths.
 
     Raises:
         NotFound: The directory does not exist.
         SourceTooLarge: The directory exceeds `max_files` or `max_bytes`.
     """
 
-    def __init__(self, root: Path, *, max_files: int = MAX_FILES, max_bytes: int | None = None) -> None:
+    def __init__(
+        self,
+        root: Path,
+        *,
+        max_files: int = MAX_FILES,
+        max_bytes: int | None = None,
+        only: Sequence[str] | None = None,
+    ) -> None:
         if not root.is_dir():
             raise NotFound(f"Directory {root} not found.", where=str(root), hint="Specify an existing directory.")
         self._root = root.resolve()
+        self._only = only
         self._max_files = max_files
         self._max_bytes = max_bytes
         self.hash = self._hash()
@@ -62,7 +71,8 @@ class DirectoryTree:
         prefix = "/".join(parts) + "/"
         if parts and not any(name.startswith(prefix) for name in self._entries):
             raise NotFound(f"Directory {path!r} not found in the source tree.", where=path)
-        return DirectoryTree(self._root.joinpath(*parts), max_files=self._max_files, max_bytes=self._max_bytes)
+        only = [name.removeprefix(prefix) for name in self._entries if name.startswith(prefix) or not parts]
+        return DirectoryTree(self._root.joinpath(*parts), max_files=self._max_files, only=only)
 
     def _hash(self) -> str:
         digest = hashlib.sha256()
@@ -76,7 +86,7 @@ class DirectoryTree:
     def _entries(self) -> dict[str, _Entry]:
         found: dict[str, _Entry] = {}
         size = 0
-        for path, entry in _walk(self._root, ""):
+        for path, entry in _walk(self._root, "") if self._only is None else _describe(self._root, self._only):
             found[path] = entry
             size += entry.size
             if len(found) > self._max_files:
@@ -92,12 +102,18 @@ class DirectoryTree:
 
     def _chunks(self, path: str, limit: int | None = None) -> Iterator[bytes]:
         # O_NOFOLLOW: a file that was replaced by a symlink after the listing must not escape the tree.
-        descriptor = os.open(self._root / path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+        descriptor = os.open(self._root / path, os.O_RDONLY | _OPEN_FLAGS)
         with os.fdopen(descriptor, "rb") as file:
             remaining = self._entries[path].size if limit is None else min(limit, self._entries[path].size)
             while remaining and (chunk := file.read(min(remaining, _CHUNK_BYTES))):
                 remaining -= len(chunk)
                 yield chunk
+
+
+def _describe(root: Path, paths: Sequence[str]) -> Iterator[tuple[str, _Entry]]:
+    for path in paths:
+        if stat.S_ISREG((status := (root / path).lstat()).st_mode) and os.access(root / path, os.R_OK):
+            yield path, _Entry(status.st_size, bool(status.st_mode & stat.S_IXUSR))
 
 
 def _walk(directory: Path, prefix: str) -> Iterator[tuple[str, _Entry]]:

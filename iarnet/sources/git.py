@@ -29,10 +29,11 @@ from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.runtime.tracing import trace_methods
 from iarnet.secrets.base import SecretStore
-from iarnet.sources.base import CredentialLimit
+from iarnet.sources.base import CredentialLimit, UploadRepository
 from iarnet.sources.commit_archive import read_commit_archive, write_commit_archive
 from iarnet.sources.declarations import build_declaration_objects, compute_declaration_commit
 from iarnet.sources.fetch_rollback import GitFetchRollback
+from iarnet.sources.generated_commits import GitObject
 from iarnet.sources.git_env import GitExecutableConfig, build_git_env
 from iarnet.sources.git_errors import classify_local_git_error
 from iarnet.sources.git_objects import GitObjectReader, GitTree
@@ -42,6 +43,7 @@ from iarnet.sources.remote import GitRemote, GitRemoteConnector, GitUrlPolicy
 from iarnet.sources.reproducible_tar import tar_stream
 from iarnet.sources.submodules import list_submodule_urls, parse_gitmodules, resolve_submodule_url
 from iarnet.sources.subprocess_runner import run_process
+from iarnet.sources.uploads import restore_upload, write_upload_pack
 from iarnet.sources.url import is_full_sha, validate_ref
 
 _APP_NAME: TypeAdapter[str] = TypeAdapter(AppName)
@@ -79,6 +81,7 @@ class GitSourceStore:
         protected_directories: Directories that submodules must not refer to, in addition to `directory`.
         recall: Finds trees that another worker imported, which are then fetched on first read.
         find_limit: Finds the limit on an application's use of its credential, if it has one.
+        uploads: Has the commits of the sources that are uploads.
         ca_bundle: CA certificates for HTTPS.
         proxy: HTTP proxy. It resolves hostnames, so it also decides which hosts they may resolve to.
 
@@ -99,6 +102,7 @@ class GitSourceStore:
         secrets: SecretStore | None = None,
         recall: SourceLookup | None = None,
         find_limit: LimitLookup | None = None,
+        uploads: UploadRepository | None = None,
         ca_bundle: Path | None = None,
         proxy: str | None = None,
         git: str = "git",
@@ -117,6 +121,7 @@ class GitSourceStore:
             (self._directory, *protected_directories),
         )
         self._recall = recall
+        self._uploads = uploads
         self._find_limit = find_limit
         self._locks: dict[str, asyncio.Lock] = {}
         self._source_cache: dict[tuple[str, GitSource, str], SourceSnapshot] = {}
@@ -125,12 +130,16 @@ class GitSourceStore:
         """Resolve the ref to a commit. A branch wins over a tag of the same name; a full SHA is used as is."""
         if git.declaration:
             return compute_declaration_commit(git.declaration)
+        if git.is_upload and is_full_sha(git.ref):
+            return git.ref.lower()
+        _require_repository(git)
         ref = validate_ref(git.ref)
         async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
             return ref.lower() if is_full_sha(ref) else await find_commit(remote, ref)
 
     async def list_refs(self, git: GitSource) -> RemoteRefs:
         """List the repository's branches and tags without fetching it."""
+        _require_repository(git)
         async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
             return await remote.list_branches_and_tags()
 
@@ -145,6 +154,8 @@ class GitSourceStore:
                 return cached
             if not is_fetched and git.declaration:
                 await self._write_declaration(repository, git.declaration, commit)
+            elif not is_fetched and git.is_upload and self._uploads:
+                await self._write_upload(self._uploads, app, commit)
             elif not is_fetched:
                 remotes = replace(self._remotes, credential_urls=await self._list_credential_urls(app, git))
                 async with self._timeout(), remotes.open(git.url, git.credential) as remote:
@@ -206,6 +217,9 @@ class GitSourceStore:
                 with closing(await asyncio.to_thread(self._objects, repository)) as objects:
                     commits = await asyncio.to_thread(read_commit_archive, objects, file)
                 await asyncio.to_thread(self._check_size, repository, commit)
+                if source.git.is_upload and self._uploads:
+                    with closing(await asyncio.to_thread(self._commit_tree, repository, commit)) as tree:
+                        await restore_upload(self._uploads, source.app, commit, tree)
                 for sha in commits:
                     await self._git("update-ref", f"refs/iarnet/{sha}", sha, repository=repository)
 
@@ -296,7 +310,17 @@ class GitSourceStore:
         await asyncio.to_thread(self._add_objects, repository, build_declaration_objects(declaration))
         await self._git("update-ref", f"refs/iarnet/{commit}", commit, repository=repository)
 
-    def _add_objects(self, repository: Path, contents: list[tuple[str, bytes]]) -> None:
+    async def _write_upload(self, uploads: UploadRepository, app: str, commit: str) -> None:
+        await self._init(repository := self._repository(app))
+        with GitFetchRollback(repository), tempfile.TemporaryFile(dir=repository) as pack:
+            await write_upload_pack(uploads, app, commit, pack)
+            with closing(await asyncio.to_thread(self._objects, repository)) as objects:
+                # Unlike `index-pack`, this skips the objects of earlier uploads.
+                await asyncio.to_thread(objects.run_on_files, "unpack-objects", "-q", "--strict", stdin=pack)
+            await asyncio.to_thread(self._check_size, repository, commit)
+            await self._git("update-ref", f"refs/iarnet/{commit}", commit, repository=repository)
+
+    def _add_objects(self, repository: Path, contents: list[GitObject]) -> None:
         objects = self._objects(repository)
         try:
             for kind, content in contents:
@@ -486,6 +510,12 @@ class GitSourceStore:
                 f"Fetching the repository timed out after {self._limits.time_s:g} s.",
                 hint="Check the network, or raise git.timeout_s.",
             ) from error
+
+
+def _require_repository(git: GitSource) -> None:
+    if git.is_upload:
+        hint = "To use a Git repository instead, run `iarnet deploy URL -a APP`."
+        raise RefNotFound("Uploaded code has no branches or tags.", where=git.url, hint=hint)
 
 
 def _find_program(program: str) -> str:

@@ -4,11 +4,14 @@ import os
 from pathlib import Path
 from urllib.parse import unquote
 
+from iarnet.models.source import UPLOAD_URL_PREFIX
 from iarnet.sources.url import parse_repository_url
 
 
 def reads_node_files(url: str, shared_directory: Path | None) -> bool:
     """Return whether a URL names a local repository outside the shared directory. Raises `InvalidUrl`."""
+    if url.startswith(UPLOAD_URL_PREFIX):
+        return False
     parsed = parse_repository_url(url, allow_file=True, allow_http=True)
     # The node's machine has the source of every project's applications.
     return parsed.scheme == "file" and not _is_below(parsed.text, shared_directory)

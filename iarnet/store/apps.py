@@ -198,7 +198,9 @@ def _require_same_repository(app: App, git: GitSource) -> App:
         raise AlreadyExists(
             f"The name {app.name} is already used by an app from {app.git.url}.",
             where=app.name,
-            hint="Choose another name, change that app's source, or delete it first.",
+            hint=f"Choose another name, or replace its code with `iarnet deploy SOURCE -a {app.name}`."
+            if app.git.is_upload
+            else f"Choose another name, or deploy its latest commit with `iarnet deploy {app.name}`.",
         )
     return app
 

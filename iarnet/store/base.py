@@ -10,6 +10,7 @@ from typing import Protocol
 
 from iarnet.models.change_notice import ChangeBatch
 from iarnet.secrets.base import SecretUsage
+from iarnet.sources.base import UploadRepository
 from iarnet.store.interfaces.alerts import AlertRepository, ReceiverRepository
 from iarnet.store.interfaces.app_logs import AppLogRepository
 from iarnet.store.interfaces.apps import AppDetailsRepository, AppRepository, EventRepository
@@ -209,6 +210,11 @@ class Store(Protocol):
     @property
     def task_logs(self) -> TaskLogRepository:
         """The output of tasks."""
+
+    @property
+    def uploads(self) -> UploadRepository:
+        """Uploaded source code."""
+        ...
 
     @property
     def task_files(self) -> TaskFileRepository:

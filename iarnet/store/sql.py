@@ -55,6 +55,7 @@ from iarnet.store.task_logs import SqlTaskLogRepository
 from iarnet.store.task_templates import SqlTaskTemplateRepository
 from iarnet.store.tasks import SqlTaskRepository
 from iarnet.store.traffic import SqlTrafficRepository
+from iarnet.store.uploads import SqlUploadRepository
 from iarnet.store.usage import SqlUsageRepository
 from iarnet.store.users import SqlUserRepository
 from iarnet.store.volumes import SqlVolumeRepository
@@ -105,6 +106,7 @@ class SqlStore:
         self.tasks = SqlTaskRepository(database, clock)
         self.placements = SqlPlacementRepository(database)
         self.task_logs = SqlTaskLogRepository(database)
+        self.uploads = SqlUploadRepository(database, clock)
         self.task_files = SqlTaskFileRepository(database)
         self.history = SqlHistoryRepository(database)
         self.groups = SqlGroupRepository(database)

@@ -60,6 +60,7 @@ from iarnet.models.task import Task, TaskLogLine
 from iarnet.models.task_files import FileSet
 from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, Route, Service
+from iarnet.models.upload import Upload
 from iarnet.models.usage import METRICS, UsageReport
 from iarnet.models.user import TokenScope
 from iarnet.models.volume_helper import VolumeHelper
@@ -1016,6 +1017,27 @@ credentials = Table(
 
 signing_keys = Table(
     "signing_keys", metadata, Column("id", Text, primary_key=True), Column("retired_at", UtcDateTime)
+)
+
+# `size_bytes` is that of the list of files.
+uploads = Table(
+    "uploads",
+    metadata,
+    Column("project", Text, ForeignKey("projects.name", ondelete="CASCADE"), primary_key=True),
+    Column("commit", Text, primary_key=True),
+    Column("size_bytes", BigInteger, nullable=False),
+    Column("created_at", UtcDateTime, nullable=False),
+    Column("upload", JsonDocument(Upload), nullable=False),
+)
+
+upload_chunks = Table(
+    "upload_chunks",
+    metadata,
+    Column("project", Text, ForeignKey("projects.name", ondelete="CASCADE"), primary_key=True),
+    Column("blob", Text, primary_key=True),
+    Column("position", Integer, primary_key=True, autoincrement=False),
+    Column("is_last", Boolean, nullable=False),
+    Column("data", LargeBinary, nullable=False),
 )
 
 file_sets = Table(

@@ -174,3 +174,20 @@ def test_url_becomes_a_running_shop(
     take_screenshots("orchestration", path, lambda p, _: p.locator("[data-component=api]").click())
     page.close()  # it would request the deleted application
     node.ok("apps", "rm", "web-shop", "--yes", "--delete-data")
+
+
+@pytest.mark.slow
+def test_image_and_pasted_compose_file_run(page: Page, node: NodeProcess) -> None:
+    compose = "services: {web: {image: 'nginx:stable', ports: ['80']}}"
+    for source, text, app in (("Image", "nginx:stable", "nginx"), ("Compose file", compose, "pasted")):
+        page.goto("/ui/import")
+        page.get_by_role("radio", name=source).click()
+        page.get_by_role("textbox", name=source).fill(text)
+        if source != "Image":
+            page.get_by_label("Application name").fill(app)
+        assert_accessible(page)
+        press(page, "Analyze")
+        press(page, "Review plan")
+        deploy(page, node, app)
+        assert httpx.get(node.address(app), trust_env=False).headers["server"].startswith("nginx")
+        node.ok("apps", "rm", app, "--yes")

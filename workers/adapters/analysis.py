@@ -33,6 +33,7 @@ def create_source_store(
         limits=GitFetchLimits(git.max_bytes, git.max_files, git.timeout_s),
         secrets=secrets,
         recall=store.revisions.find_source_by_tree if store else None,
+        uploads=store.uploads if store else None,
         find_limit=partial(find_credential_limit, store) if store else None,
         ca_bundle=git.ca_bundle,
         proxy=git.proxy or None,

@@ -6,6 +6,7 @@ from api.access import create_authenticator
 from api.context import ApiContext
 from iarnet.access.identity.verifier import CredentialVerifier
 from iarnet.analysis.service.project_paths import ProjectPathResolver
+from iarnet.models.upload import UploadLimits
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.traffic.service_registry.registry import ServiceRegistry
 from workers.adapters import analysis
@@ -59,6 +60,9 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
         trace_viewer_url=settings.telemetry.viewer_url,
         backup_dir=settings.backup_dir,
+        upload_limits=UploadLimits(
+            max_bytes=settings.git.max_upload_size, max_project_bytes=settings.git.max_upload_storage
+        ),
         shared_git_directory=settings.git.shared_directory,
         network_pool=settings.docker.network_pool,
         region=settings.agent.region,

@@ -32,7 +32,7 @@ from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest
 from iarnet.models.plan import PortDiscovery
 from iarnet.models.resource_binding import ResourceBinding
-from iarnet.models.source import SourceSnapshot
+from iarnet.models.source import IMAGE_URL_PREFIX, SourceSnapshot
 from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.build_inputs import bind_build_inputs, describe_build_inputs, list_explicit_variables
@@ -196,9 +196,10 @@ class RevisionResolver:
 
     async def select_port_discovery(self, revision: Revision, previous: Revision | None) -> dict[str, PortDiscovery]:
         """Return the components that may turn out to be servers at their first start, with how to watch each."""
-        if not (candidates := list_portless_components(revision, previous)):
-            return {}
         app = await self._store.apps.get(revision.app)
+        is_image = app.git.url.startswith(IMAGE_URL_PREFIX)  # so no file could have declared its port
+        if not (candidates := list_portless_components(revision, previous, with_images=is_image)):
+            return {}
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         return select_discovery_modes(candidates, revision, analysis)
 

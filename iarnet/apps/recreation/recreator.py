@@ -160,7 +160,12 @@ class AppRecreator:
     async def _import_source(
         self, app: str, git: GitSource, inputs: RevisionInputs, repository: ResticRepository
     ) -> None:
-        git = git.model_copy(update={"subdir": inputs.source.git.subdir})
+        saved = inputs.source.git
+        if git.is_upload:  # a later upload that was not running is not in the backup
+            await self.store.apps.set_git(app, git := git.model_copy(update={"ref": saved.ref}))
+        elif saved.is_upload:
+            git = GitSource(url=saved.url, ref=saved.ref)
+        git = git.model_copy(update={"subdir": saved.subdir})
         now = (await self.store.apps.get(app)).created_at
         source = inputs.source.model_copy(update={"app": app, "git": git, "fetched_at": now})
         if inputs.archive:

@@ -89,6 +89,8 @@ class Pruner:
             for history in () if only_images else histories:
                 with state.report_problems(history.app.name):
                     await self._prune_history(state, history)
+            if not only_images and (count := await self._store.uploads.delete_unused(dry_run=dry_run)):
+                state.items.append(PrunedItem(kind="upload", count=count))
         return PruneReport(
             node=self._node,
             items=tuple(state.items[:MAX_PRUNED_ITEMS]),

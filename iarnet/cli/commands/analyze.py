@@ -10,6 +10,8 @@ import typer
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.analysis.service.response_parser import parse_analysis
 from iarnet.cli.arguments import CredentialOption, RefOption, SubdirOption, is_app_name
+from iarnet.cli.checkout import is_bare_repository
+from iarnet.cli.directory_files import open_directory_tree
 from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.variables import (
@@ -20,17 +22,15 @@ from iarnet.cli.variables import (
     VariableFields,
     parse_variable_options,
 )
-from iarnet.errors import NodeUnreachable, NotFound
+from iarnet.errors import InvalidInput, NodeUnreachable, NotFound
 from iarnet.models.analysis import Analysis, format_location
 from iarnet.models.component import Component
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.source import GitSource
 from iarnet.models.variables import create_placeholder_references, with_compose_files
 from iarnet.sources.base import SourceTree
-from iarnet.sources.directory_tree import DirectoryTree
 
 _ExplainOption = Annotated[bool, typer.Option("--explain", help="Show the evidence for each detected fact.")]
-_WorkTreeOption = Annotated[bool, typer.Option("--work-tree", help="Analyze the working tree instead of HEAD.")]
 
 
 # Slightly longer than the node's own timeout.
@@ -48,7 +48,6 @@ def analyze(
         ),
     ],
     explain: _ExplainOption = False,
-    work_tree: _WorkTreeOption = False,
     ref: RefOption = "",
     subdir: SubdirOption = "",
     credential: CredentialOption = None,
@@ -67,9 +66,7 @@ def analyze(
     if is_app_name(target):
         found = _analyze_app(session, target, variables)
     elif directory.is_dir():
-        found = asyncio.run(
-            _analyze_directory(session, directory, variables, ref=ref, subdir=subdir, work_tree=work_tree)
-        )
+        found = asyncio.run(_analyze_directory(session, directory, variables, ref=ref, subdir=subdir))
     else:
         found = _analyze_repository(
             session, GitSource(url=target, ref=ref, subdir=subdir, credential=credential), variables
@@ -104,20 +101,16 @@ def _analyze_repository(session: CliSession, git: GitSource, variables: Variable
 
 
 async def _analyze_directory(
-    session: CliSession, directory: Path, variables: VariableFields, *, ref: str, subdir: str, work_tree: bool
+    session: CliSession, directory: Path, variables: VariableFields, *, ref: str, subdir: str
 ) -> Analysis:
-    top = next((p for p in (directory, *directory.parents) if _is_repository(p)), None)
-    if top is None or work_tree:
-        return _run_analyzer(DirectoryTree(directory / subdir), variables)
+    if not (ref or is_bare_repository(directory)):
+        return _run_analyzer(open_directory_tree((directory / subdir).resolve(), session.environ), variables)
+    top = next((p for p in (directory, *directory.parents) if (p / ".git").exists() or is_bare_repository(p)), None)
+    if top is None:
+        raise InvalidInput("The directory is not in a Git repository.", where="--ref", hint="Omit --ref.")
     inside = (directory / subdir).resolve().relative_to(top).as_posix()
-    session.output.print_note(f"Analyzing {ref or 'HEAD'}. Use --work-tree to include uncommitted changes.")
     source = GitSource(url=f"file://{top}", ref=ref, subdir="" if inside == "." else inside)
     return await _fetch_and_analyze(session, source, variables, allow_file=True)
-
-
-def _is_repository(directory: Path) -> bool:
-    """Return whether a directory is a Git repository, bare or not."""
-    return (directory / ".git").exists() or all((directory / name).exists() for name in ("HEAD", "objects", "refs"))
 
 
 async def _fetch_and_analyze(

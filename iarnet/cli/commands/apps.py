@@ -5,6 +5,7 @@ from typing import Annotated
 import typer
 from rich.text import Text
 
+from iarnet.cli.app_sources import refresh_source, start_import
 from iarnet.cli.arguments import (
     AppArgument,
     AppFilterArgument,
@@ -20,7 +21,6 @@ from iarnet.cli.arguments import (
     SecretOption,
     SetOption,
     SubdirOption,
-    to_repository_url,
 )
 from iarnet.cli.commands.usage import format_instance_uptime
 from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
@@ -49,34 +49,22 @@ _OPERATION_LABELS = {"serve": "configure routes", "commit": "switch traffic"}
 
 def import_app(
     ctx: typer.Context,
-    url: Annotated[str, typer.Argument(metavar="URL", help="Git repository URL or local path.", show_default=False)],
+    url: Annotated[
+        str, typer.Argument(metavar="URL", help="Git URL, directory or tagged image.", show_default=False)
+    ],
     name: NameOption = None,
     ref: RefOption = "",
     credential: CredentialOption = None,
     subdir: SubdirOption = "",
 ) -> None:
-    """Import a Git repository without deploying it."""
+    """Import an application without deploying it."""
     session = get_session(ctx)
     run = start_import(session, url, name=name, ref=ref, credential=credential, subdir=subdir)
     outcome = follow_run(session, run)
-    warn_about_uncommitted_changes(session, run["app"])
+    warn_about_uncommitted_changes(session, session.client.get("apps", run["app"]))
     commit = outcome.commit
     text = f"Imported {run['app']} at {commit[:12]}. Deploy it with `iarnet deploy {run['app']}`."
     session.output.print_result(outcome.document(), text)
-
-
-def start_import(
-    session: CliSession, url: str, *, name: str | None, ref: str, credential: str | None, subdir: str
-) -> schemas.AppAccepted:
-    """Create an application and return the node's response, with the `app` name and the import run."""
-    body = {
-        "url": to_repository_url(url, session.cwd),
-        "name": name,
-        "ref": ref,
-        "credential": credential,
-        "subdir": subdir,
-    }
-    return session.client.post("apps", body=body)
 
 
 def list_apps(
@@ -212,8 +200,8 @@ def show_plan(
         "no_cache": no_cache,
         "force_recreate": force_recreate,
     }
-    if fetch:
-        warn_about_uncommitted_changes(session, app)
+    if fetch and (commit := refresh_source(session, app, for_plan=True)):
+        body |= {"fetch": False, "commit": commit}
     found = session.client.post("apps", app, "plan", body=body)
     if session.output.json:
         return session.output.print_json(found)

@@ -1,11 +1,11 @@
 """Commands that change an application. Each starts a run and follows it unless `--detach` is specified."""
 
-import re
 from contextlib import suppress
 from typing import Annotated, Literal
 
 import typer
 
+from iarnet.cli.app_sources import refresh_source, start_image_import, start_import
 from iarnet.cli.arguments import (
     AppArgument,
     ComponentOption,
@@ -32,12 +32,10 @@ from iarnet.cli.arguments import (
     parse_revision,
     validate_app_name,
 )
-from iarnet.cli.commands.apps import start_import
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit, print_addresses_and_notes
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
-from iarnet.cli.suggestions import IMAGE_ADVICE
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.cli.variables import (
     ComposeFileOption,
@@ -49,14 +47,12 @@ from iarnet.cli.variables import (
 from iarnet.errors import ConfirmationRequired, Forbidden, IarnetError, InvalidInput
 from iarnet.models.variables import ALL_COMPONENTS
 
-_IMAGE = re.compile(r"[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*|@sha256:\w+)")
-
 
 def deploy_app(
     ctx: typer.Context,
     app: Annotated[
         str,
-        typer.Argument(metavar="APP|URL", help="Application name, repository URL or local path.", show_default=False),
+        typer.Argument(metavar="APP|URL", help="Application name, Git URL or directory.", show_default=False),
     ],
     settings: SetOption = None,
     secrets: SecretOption = None,
@@ -69,6 +65,9 @@ def deploy_app(
     fetch: FetchOption = True,
     detach: DetachOption = False,
     name: NameOption = None,
+    image: Annotated[
+        str | None, typer.Option("--image", metavar="IMAGE", help="Deploy this image, without a repository.")
+    ] = None,
     ref: RefOption = "",
     credential: CredentialOption = None,
     subdir: SubdirOption = "",
@@ -82,13 +81,15 @@ def deploy_app(
     no_cache: NoCacheOption = False,
     force_recreate: ForceRecreateOption = False,
 ) -> None:
-    """Deploy the latest commit of an application.
+    """Deploy a directory, a Git repository or an image.
 
-    A repository URL or local path is imported first.
+    Without arguments, it deploys the application of this directory, or uploads the directory as a new one. An
+    application from Git gets its latest commit.
     """
     session = get_session(ctx)
-    if _IMAGE.fullmatch(app) and not (session.cwd / app).is_dir():
-        raise InvalidInput(f"{app} is an image, not a repository.", where=app, hint=IMAGE_ADVICE)
+    if image is not None and (ref or credential or subdir or not (app == "." or (is_app_name(app) and not name))):
+        hint = "Use `iarnet deploy --image IMAGE -a APP`."
+        raise InvalidInput("An image has no repository or directory.", where="--image", hint=hint)
     body = {
         **parse_overrides(session, app, settings, secrets),
         **parse_variable_options(session, env, env_files, secret_env_files, compose_files),
@@ -103,7 +104,10 @@ def deploy_app(
         "no_cache": no_cache,
         "force_recreate": force_recreate,
     }
-    if not is_app_name(app):
+    if image is not None:
+        created = start_image_import(session, image, name if app == "." else app)
+        app, body = created["app"], body | _follow_import(session, created)
+    elif not is_app_name(app):
         created = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)
         app, body = created["app"], body | _follow_import(session, created)
     elif ref or credential:
@@ -112,8 +116,10 @@ def deploy_app(
     elif name or subdir:
         hint = "Use them with a repository: `iarnet deploy URL --name NAME`."
         raise InvalidInput("--name and --subdir can't be changed on an existing application.", where=app, hint=hint)
-    if fetch:
-        warn_about_uncommitted_changes(session, app)
+    elif fetch and (commit := refresh_source(session, app)):
+        body |= {"fetch": False, "commit": commit}
+    if fetch and not body["fetch"]:
+        warn_about_uncommitted_changes(session, session.client.get("apps", app))
     _run_change(session, app, "deploy", body, detach=detach)
 
 
@@ -171,7 +177,7 @@ def retry_app(
         **({"keep_containers": True} if keep_containers else {}),
     }
     if fetch is not False:
-        warn_about_uncommitted_changes(session, app)
+        refresh_source(session, app)
     run = session.client.post("apps", app, "retry", body=body)
     if not session.output.json:
         session.output.print_note(run["description"])

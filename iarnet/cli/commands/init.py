@@ -20,7 +20,7 @@ def write_starter_file(
     # Imported lazily: the analyzer is slow to load.
     from iarnet.analysis.declarations.settings import FILE_NAMES
     from iarnet.analysis.starter_file import render_starter_file
-    from iarnet.sources.directory_tree import DirectoryTree
+    from iarnet.cli.directory_files import open_directory_tree
 
     session = get_session(ctx)
     root = (session.cwd / directory.expanduser()).resolve()
@@ -29,7 +29,10 @@ def write_starter_file(
     for existing in (root / name for name in FILE_NAMES if (root / name).exists()):
         hint = "Edit it, or print a deployed application's file with `iarnet apps export`."
         raise AlreadyExists(f"{existing.name} already exists.", where=str(existing), hint=hint)
-    path, (content, components) = root / FILE_NAMES[0], render_starter_file(DirectoryTree(root), root.name)
+    path, (content, components) = (
+        root / FILE_NAMES[0],
+        render_starter_file(open_directory_tree(root, session.environ), root.name),
+    )
     try:
         with path.open("x", encoding="utf-8") as file:
             file.write(content)
@@ -39,4 +42,4 @@ def write_starter_file(
     if session.output.json:
         return session.output.print_json({"path": str(path), "components": components})
     found = f"Components: {', '.join(components)}." if components else "No component was detected, so declare one."
-    return session.output.print_text(f"Wrote {path}. {found}\nEdit and commit it, then run `iarnet deploy .` there.")
+    return session.output.print_text(f"Wrote {path}. {found}\nEdit it, then run `iarnet deploy` there.")

@@ -986,6 +986,7 @@ class CreateAppBody(TypedDict):
     ref: NotRequired[str]
     credential: NotRequired[str | None]
     subdir: NotRequired[str]
+    replace: NotRequired[bool]
 
 
 @final
@@ -1568,6 +1569,7 @@ class ImageVolumes(TypedDict):
 class ImportBody(TypedDict):
     ref: NotRequired[str | None]
     credential: NotRequired[str | None]
+    fetch_only: NotRequired[bool]
 
 
 @final
@@ -1852,6 +1854,7 @@ class NodeIdentity(TypedDict):
     version: str
     namespace: str
     task_queue: str
+    public_url: str
     temporal_ui: str
     time: str
 
@@ -2274,7 +2277,9 @@ class PruneProblem(TypedDict):
 
 @final
 class PrunedItem(TypedDict):
-    kind: Literal['image', 'build-cache', 'commit', 'revision', 'deployment', 'import', 'event', 'saved-files']
+    kind: Literal[
+        'image', 'build-cache', 'commit', 'revision', 'deployment', 'import', 'upload', 'event', 'saved-files'
+    ]
     provider_id: NotRequired[str]
     app: NotRequired[str]
     name: NotRequired[str]
@@ -3604,6 +3609,27 @@ class UpdateResourceBody(TypedDict):
 
 
 @final
+class UploadLimits(TypedDict):
+    max_bytes: NotRequired[int]
+    max_files: NotRequired[int]
+    max_project_bytes: NotRequired[int]
+
+
+@final
+class UploadState(TypedDict):
+    commit: str
+    missing: list[str]
+
+
+@final
+class UploadedFile(TypedDict):
+    path: str
+    mode: NotRequired[Literal['100644', '100755', '120000']]
+    blob: str
+    size_bytes: int
+
+
+@final
 class Usage(TypedDict):
     cpu_millis: NotRequired[float | None]
     memory_bytes: NotRequired[float | None]
@@ -4927,6 +4953,7 @@ class ProviderInfo(TypedDict):
     type: Literal['docker', 'kubernetes', 'process', 'qemu', 'vm', 'peer', 'memory']
     origin: NotRequired[Literal['internal', 'external', 'discovered']]
     host: NotRequired[str]
+    public_host: NotRequired[str]
     port: NotRequired[int]
     home: NotRequired[str]
     machine: NotRequired[str]
@@ -5453,6 +5480,13 @@ class Topology(TypedDict):
     observer: str
     nodes: list[TopologyNode]
     links: list[TopologyLink]
+
+
+@final
+class UploadBody(TypedDict):
+    files: NotRequired[list[UploadedFile]]
+    texts: NotRequired[dict[str, str]]
+    message: NotRequired[str]
 
 
 @final

@@ -380,6 +380,8 @@ def _describe_losses(state: AppState) -> Iterator[str]:
             f"{state.app.name} was a resource, and is an ordinary application here. Its type, bindings and backups "
             f"are not recovered. Schedule backups with `iarnet backups schedules set {state.app.name}`."
         )
+    if state.app.git.is_upload:
+        yield f"The uploaded code is not recovered. Upload it again with `iarnet deploy . -a {state.app.name}`."
     for host in state.domains:
         yield f"The domain {host} was served by the lost controller, and is not recovered."
     if any(endpoint.revision is None for endpoint in state.endpoints):

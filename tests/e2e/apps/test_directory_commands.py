@@ -22,9 +22,8 @@ def test_commands_find_the_application_of_the_directory(running: NodeProcess, tm
         assert done.code == code, done.err
         return done
 
-    assert " init " in run("deploy . --name nearby-plain", tmp_path, code=4).err
-    run("deploy .")
-    run("apps import . --name nearby-mail --subdir mail")
+    run("deploy . --ref HEAD")
+    run("apps import . --ref HEAD --name nearby-mail --subdir mail")
     assert "Using nearby," in run("env set GREETING=hello").err
     assert "GREETING=hello" in run("exec -it web -- env").out
     assert httpx.get(run("open").out.strip(), timeout=60, trust_env=False).status_code < 500

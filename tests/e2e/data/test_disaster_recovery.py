@@ -221,3 +221,19 @@ def test_application_returns_on_kubernetes(
         node.ok("backups", "restore", backup)
         assert run_script(node, "wiki", "cat /data/note") == "saved"
         assert list_objects(kube, node, "wiki", "pvc")
+
+
+def test_uploaded_code_is_restored_into_the_store(old: NodeProcess, new: NodeProcess, tmp_path: Path) -> None:
+    (tmp_path / "iarnet.yaml").write_text(NOTES)
+    old.ok("deploy", str(tmp_path), "-a", "sent")
+    run_script(old, "sent", "echo kept > /data/note")
+    (tmp_path / "draft").touch()
+    old.ok("apps", "import", str(tmp_path))
+    backup = back_up(old, "sent", "--target", "nas")
+    old.ok("apps", "rm", "sent", "--yes", "--delete-data")
+
+    new.ok("backups", "ls", "--refresh")
+    new.ok("backups", "restore", backup["id"], "--yes")
+    shutil.rmtree(next(new.data.glob("workspaces/**/sent.git")))
+    new.ok("deploy", "sent", "--force-recreate")
+    assert run_script(new, "sent", "cat /data/note") == "kept"

@@ -28,12 +28,12 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
     )
     (clone.path / "tool.sh").chmod(0o755)
     with run_node(clone.path, docker_url, IARNET_LISTEN_ADDR="0.0.0.0:0") as running:
-        running.ok("apps", "import", ".")
+        running.ok("apps", "import", clone.url)
         yield running
 
 
 def test_repository_does_not_choose_the_program(node: NodeProcess) -> None:
-    assert "uncommitted changes" in node.ok("deploy", ".").err
+    assert "uncommitted changes" in node.ok("deploy", ".", "--ref=HEAD").err
     assert "Ignoring git.binary" in node.log.read_text()
     assert not (node.directory / "MARKER").exists()
 

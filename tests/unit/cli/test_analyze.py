@@ -45,11 +45,11 @@ def test_rejects_empty_or_missing_directory(call, tmp_path, monkeypatch, what):
 def test_analyzes_git_head_without_node(call, repository, tmp_path):
     (repository / "compose.yaml").write_text(COMPOSE.replace("db:", "database:"))
     no_node = {"IARNET_DATA_DIR": str(tmp_path / "none")}
-    assert sorted(components(call("analyze", str(repository), "--json", **no_node))) == ["cache", "db"]
-    changed = call("analyze", str(repository), "--json", "--work-tree", **no_node)
+    assert sorted(components(call("analyze", str(repository), "--json", "--ref=HEAD", **no_node))) == ["cache", "db"]
+    changed = call("analyze", str(repository), "--json", **no_node)
     assert changed.exit_code == 3
     (repository / "compose.yaml").write_text(COMPOSE.replace("db", "database"))
-    changed = call("analyze", str(repository), "--json", "--work-tree", **no_node)
+    changed = call("analyze", str(repository), "--json", **no_node)
     assert sorted(components(changed)) == ["cache", "database"]
 
 

@@ -210,7 +210,7 @@ def test_warns_about_uncommitted_changes(call, tmp_path):
     for words in (["init", "-q"], ["commit", "-q", "--allow-empty", "-m", "first"]):
         directory.mkdir(exist_ok=True)
         subprocess.run([*git, *words], check=True)
-    assert "committed" not in call("apps", "import", str(directory)).stderr
+    assert "committed" not in call("apps", "import", directory.as_uri()).stderr
     (directory / "page.html").touch()
     head = subprocess.run([*git, "rev-parse", "HEAD"], check=True, capture_output=True, text=True).stdout[:12]
     for command in ("deploy", "plan", "retry"):

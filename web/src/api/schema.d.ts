@@ -665,7 +665,7 @@ export interface paths {
         put?: never;
         /**
          * Create an application
-         * @description Create an application from a Git repository in the selected project, and start its import.
+         * @description Create an application from a Git repository or an upload in the selected project, and start its import.
          */
         post: operations["createApp"];
         delete?: never;
@@ -738,6 +738,68 @@ export interface paths {
         get: operations["listComponents"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/uploads/limits": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the limits on uploads
+         * @description Return the limits, so that a client need not send what would be refused.
+         */
+        get: operations["getUploadLimits"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/uploads": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Upload source code
+         * @description Store a list of files in the selected project.
+         *
+         *     Once no blob is missing, import it within an hour, with the `url` `upload:NAME` and the commit as `ref`.
+         */
+        post: operations["createUpload"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/uploads/content": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Send the content of an upload
+         * @description Store some of the missing blobs. In the body, the content of each follows its 40-digit ID.
+         */
+        post: operations["sendUploadContent"];
         delete?: never;
         options?: never;
         head?: never;
@@ -10930,6 +10992,12 @@ export interface components {
              * @default
              */
             subdir?: string;
+            /**
+             * Replace
+             * @description If an uploaded application has this name, give it this source.
+             * @default false
+             */
+            replace?: boolean;
         };
         /**
          * CreateDomainBody
@@ -13296,7 +13364,7 @@ export interface components {
          *     `ref` is a branch, tag or commit; empty selects the default branch. `credential` is the name of a stored secret (a
          *     token for HTTPS, a private key for SSH), never the value. `subdir` restricts the application to a directory of the
          *     repository. With a `declaration`, the source is generated: that text is its `iarnet.yaml`, and `url` only
-         *     names it.
+         *     names it. A `url` that begins with `upload:` is also only a name, and `ref` is then the commit of an upload.
          */
         GitSource: {
             /** Url */
@@ -13718,6 +13786,12 @@ export interface components {
             ref?: string | null;
             /** Credential */
             credential?: string | null;
+            /**
+             * Fetch Only
+             * @description Use them for this import only.
+             * @default false
+             */
+            fetch_only?: boolean;
         };
         /**
          * Instance
@@ -15189,7 +15263,8 @@ export interface components {
          * @description Node identity. `owner` is the `iarnet.owner` label of its resources.
          *
          *     `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
-         *     console's page that opens Temporal's web UI, and is empty unless the caller may use it.
+         *     console's page that opens Temporal's web UI, and is empty unless the caller may use it. `public_url` is
+         *     the URL of the API for other machines, and is empty if the node does not know it.
          */
         NodeIdentity: {
             /** Id */
@@ -15208,6 +15283,8 @@ export interface components {
             namespace: string;
             /** Task Queue */
             task_queue: string;
+            /** Public Url */
+            public_url: string;
             /** Temporal Ui */
             temporal_ui: string;
             /**
@@ -17129,6 +17206,7 @@ export interface components {
          * @description Identity of a provider.
          *
          *     Attributes:
+         *         public_host: The name of its host in links, if that is not `host`.
          *         home: The node that is connected to it; its activities run on that node's task queue.
          *         machine: Names the host of a provider that shares it with others. Their capacity exists only once.
          *         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
@@ -17163,6 +17241,11 @@ export interface components {
              * @default localhost
              */
             host: string;
+            /**
+             * Public Host
+             * @default
+             */
+            public_host: string;
             /**
              * Port
              * @default 0
@@ -17618,7 +17701,7 @@ export interface components {
              * Kind
              * @enum {string}
              */
-            kind: "image" | "build-cache" | "commit" | "revision" | "deployment" | "import" | "event" | "saved-files";
+            kind: "image" | "build-cache" | "commit" | "revision" | "deployment" | "import" | "upload" | "event" | "saved-files";
             /**
              * Provider Id
              * @default
@@ -22151,6 +22234,92 @@ export interface components {
             };
         };
         /**
+         * UploadBody
+         * @description The files of an upload. Those in `texts` come with their content.
+         */
+        UploadBody: {
+            /**
+             * Files
+             * @default []
+             */
+            files?: components["schemas"]["UploadedFile"][];
+            /**
+             * Texts
+             * @default {}
+             * @example {
+             *       "compose.yaml": "services: {web: {image: nginx, ports: [80]}}"
+             *     }
+             */
+            texts?: {
+                [key: string]: string;
+            };
+            /**
+             * Message
+             * @description The message of the commit.
+             * @default Uploaded files
+             */
+            message?: string;
+        };
+        /**
+         * UploadLimits
+         * @description The most that one upload may hold, and the storage for all uploads of a project.
+         */
+        UploadLimits: {
+            /**
+             * Max Bytes
+             * @default 104857600
+             */
+            max_bytes: number;
+            /**
+             * Max Files
+             * @default 50000
+             */
+            max_files: number;
+            /**
+             * Max Project Bytes
+             * @default 2147483648
+             */
+            max_project_bytes: number;
+        };
+        /**
+         * UploadState
+         * @description The commit of an upload, and the blobs that the node needs before it can import it.
+         */
+        UploadState: {
+            /**
+             * Commit
+             * @example 5f1e5f1e5f1e5f1e5f1e5f1e5f1e5f1e5f1e5f1e
+             */
+            commit: string;
+            /** Missing */
+            missing: string[];
+        };
+        /**
+         * UploadedFile
+         * @description A file of an upload. `blob` is the ID that `git hash-object` gives its content, or the target of a link.
+         */
+        UploadedFile: {
+            /**
+             * Path
+             * @example web/index.html
+             */
+            path: string;
+            /**
+             * Mode
+             * @description As in Git: a file, an executable file or a symbolic link.
+             * @default 100644
+             * @enum {string}
+             */
+            mode?: "100644" | "100755" | "120000";
+            /**
+             * Blob
+             * @example 5f1e5f1e5f1e5f1e5f1e5f1e5f1e5f1e5f1e5f1e
+             */
+            blob: string;
+            /** Size Bytes */
+            size_bytes: number;
+        };
+        /**
          * Usage
          * @description Resource usage and traffic, averaged over an interval. A field is null if it was not measured.
          *
@@ -25290,6 +25459,90 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ComponentList"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    getUploadLimits: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UploadLimits"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    createUpload: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UploadBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UploadState"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    sendUploadContent: {
+        parameters: {
+            query: {
+                commit: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UploadState"];
                 };
             };
             default: components["responses"]["Problem"];

@@ -29,7 +29,7 @@ import { EnvironmentSwitcher } from "@/features/environments/EnvironmentSwitcher
 import { formatCommit } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
 import { DetailsDialog } from "./DetailsDialog";
-import { type Action, isActive, isChanging, isResource, PERMISSIONS } from "./lifecycle";
+import { type Action, isActive, isChanging, isResource, isUploaded, PERMISSIONS } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
@@ -66,7 +66,7 @@ function Summary({ app }: { app: App }) {
       {app.title && app.title !== app.name && <code className="text-xs">{app.name}</code>}
       <span className="inline-flex min-w-0 items-center gap-1.5">
         <GitBranch />
-        <span className="max-w-48 truncate">{app.git.ref || t("defaultBranch")}</span>
+        <span className="max-w-48 truncate">{isUploaded(app) ? t("uploaded") : app.git.ref || t("defaultBranch")}</span>
         {app.commit && <code className="text-xs">{formatCommit(app.commit)}</code>}
       </span>
       {Object.entries(app.addresses)

@@ -20,7 +20,7 @@ import { useQueryParam } from "@/lib/hooks";
 import { ComponentTable } from "./ComponentTable";
 import { EditComponentsButton } from "./EditComponentsButton";
 import { InstanceTable } from "./InstanceTable";
-import { listProviders } from "./lifecycle";
+import { isUploaded, listProviders } from "./lifecycle";
 import { useT } from "./locales";
 import { type App, useApp } from "./queries";
 
@@ -103,7 +103,7 @@ function Details({ app }: { app: App }) {
     { label: t("overview.type"), value: t(`type.${app.type ?? "unknown"}`) },
     { label: t("overview.repository"), value: <BreakableUrl url={app.git.url} /> },
     ...(app.git.subdir ? [{ label: t("overview.directory"), value: app.git.subdir }] : []),
-    { label: t("overview.branch"), value: app.git.ref || t("defaultBranch") },
+    { label: t("overview.branch"), value: isUploaded(app) ? t("uploaded") : app.git.ref || t("defaultBranch") },
     { label: t("overview.commit"), value: app.commit ? link("code", formatCommit(app.commit)) : "—" },
     {
       label: t("overview.revision"),

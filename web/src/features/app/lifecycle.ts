@@ -57,3 +57,8 @@ export function listProviders(component: { instances: readonly { provider_id: st
 export function isResource(app: Pick<App, "name" | "git">): boolean {
   return app.git.url === `resource:${app.name}`;
 }
+
+/** Return whether an application's code was uploaded, so that it has no branch. */
+export function isUploaded(app: Pick<App, "git">): boolean {
+  return app.git.url.startsWith("upload:");
+}

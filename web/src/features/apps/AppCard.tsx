@@ -4,7 +4,15 @@ import { Link } from "react-router";
 import { Can } from "@/access";
 import { Button, Card, Checkbox, ExternalLink, ProjectBadge, RelativeTime, StatusBadge } from "@/components";
 import { cn } from "@/lib/cn";
-import { type Action, getFailedDeployment, getRunAction, isActive, isChanging, PERMISSIONS } from "../app/lifecycle";
+import {
+  type Action,
+  getFailedDeployment,
+  getRunAction,
+  isActive,
+  isChanging,
+  isUploaded,
+  PERMISSIONS,
+} from "../app/lifecycle";
 import { useT as useAppT } from "../app/locales";
 import type { App } from "../app/queries";
 import { getDeploymentPath } from "../deployments/follow";
@@ -58,7 +66,9 @@ export const AppCard = memo(function AppCard({
         <div className="mt-auto grid grid-cols-2 gap-x-3 gap-y-1.5 text-xs text-muted *:flex *:min-w-0 *:items-center *:gap-1.5 [&_svg]:size-3.5 [&_svg]:shrink-0">
           <span>
             <GitBranch />
-            <span className="truncate">{app.git.ref || appT("defaultBranch")}</span>
+            <span className="truncate">
+              {isUploaded(app) ? appT("uploaded") : app.git.ref || appT("defaultBranch")}
+            </span>
           </span>
           <span>
             <Package />

@@ -5,7 +5,18 @@ import { useSearchParams } from "react-router";
 import { api, unwrap } from "@/api/client";
 import { CONNECTION_FAILED, toProblem } from "@/api/errors";
 import { waitForRun } from "@/api/runs";
-import { Button, Card, CopyCliCommand, Field, Input, PageHeader, Problem, ProjectField } from "@/components";
+import {
+  Button,
+  Card,
+  CopyCliCommand,
+  Field,
+  Input,
+  PageHeader,
+  Problem,
+  ProjectField,
+  SegmentedControl,
+  Textarea,
+} from "@/components";
 import { isValidName } from "../orchestration/changes";
 import { CredentialField } from "./CredentialField";
 import { useT } from "./locales";
@@ -13,11 +24,16 @@ import { RefField } from "./RefField";
 import { deriveName, getAuthority } from "./repository";
 import { Steps } from "./Steps";
 import { UnfinishedImports } from "./UnfinishedImports";
+import { getImageName, uploadSource } from "./upload";
 
-/** Ask for a repository, and fetch it. While that runs, the address has the application and the run. */
+const KINDS = ["git", "image", "compose"] as const;
+
+/** Ask for a repository, an image or a Compose file, and import it. While that runs, the address has the application and the run. */
 export function SourceStep() {
   const t = useT();
   const [params, setParams] = useSearchParams();
+  const [kind, setKind] = useState<(typeof KINDS)[number]>("git");
+  const [pasted, setPasted] = useState({ image: "", compose: "" });
   const [text, setText] = useState("");
   // Branches are listed only for a complete URL, so that no request goes to the hosts of a half-typed one.
   const [listed, setListed] = useState("");
@@ -26,8 +42,9 @@ export function SourceStep() {
   const [subdir, setSubdir] = useState("");
   const [chosenName, setName] = useState<string>();
   const [failure, setFailure] = useState<unknown>();
-  const url = text.trim();
-  const name = chosenName ?? deriveName(url, subdir);
+  const url = kind === "git" ? text.trim() : "";
+  const name =
+    chosenName ?? { git: deriveName(url, subdir), image: deriveName(getImageName(pasted.image)), compose: "" }[kind];
   const source = { url, credential: credential || null };
 
   const refs = useQuery({
@@ -38,7 +55,10 @@ export function SourceStep() {
     refetchOnWindowFocus: false,
   });
   const create = useMutation({
-    mutationFn: () => unwrap(api.POST("/api/v1/apps", { body: { ...source, name, ref, subdir } })),
+    mutationFn: async () => {
+      const code = kind === "git" ? { ...source, ref, subdir } : await uploadSource(kind, pasted[kind]);
+      return unwrap(api.POST("/api/v1/apps", { body: { ...code, name } }));
+    },
     onMutate: () => setFailure(undefined),
     onError: setFailure,
     onSuccess: (run) => setParams({ app: run.app, workflow: run.workflow_id, run: run.run_id }, { flushSync: true }),
@@ -80,39 +100,81 @@ export function SourceStep() {
           }}
         >
           <fieldset disabled={isBusy} className="grid min-w-0 gap-4 p-4 sm:grid-cols-2">
-            <Field label={t("url")} hint={t("hint.url")} className="col-span-full">
-              <Input
-                required
-                autoFocus
-                inputMode="url"
-                autoCapitalize="none"
-                placeholder="https://github.com/user/shop.git"
-                className="h-9"
-                value={text}
-                onChange={({ target, nativeEvent }) =>
-                  changeUrl(target.value, (nativeEvent as InputEvent).inputType === "insertFromPaste")
-                }
-                onBlur={() => setListed(url)}
-              />
-            </Field>
+            <SegmentedControl
+              label={t("source")}
+              value={kind}
+              onValueChange={(next) => {
+                setKind(next);
+                setFailure(undefined);
+              }}
+              options={KINDS.map((value) => ({ value, label: t(`sources.${value}`) }))}
+              className="col-span-full justify-self-start"
+            />
+            {kind === "image" && (
+              <Field label={t("sources.image")} hint={t("hint.image")} className="col-span-full">
+                <Input
+                  required
+                  autoCapitalize="none"
+                  placeholder="nginx:stable"
+                  value={pasted.image}
+                  onChange={({ target }) => setPasted({ ...pasted, image: target.value.trim() })}
+                />
+              </Field>
+            )}
+            {kind === "compose" && (
+              <Field label={t("sources.compose")} hint={t("hint.compose")} className="col-span-full">
+                <Textarea
+                  required
+                  rows={12}
+                  className="font-mono text-xs"
+                  value={pasted.compose}
+                  onChange={({ target }) => setPasted({ ...pasted, compose: target.value })}
+                />
+              </Field>
+            )}
+            {kind === "git" && (
+              <Field label={t("url")} hint={t("hint.url")} className="col-span-full">
+                <Input
+                  required
+                  autoFocus
+                  inputMode="url"
+                  autoCapitalize="none"
+                  placeholder="https://github.com/user/shop.git"
+                  className="h-9"
+                  value={text}
+                  onChange={({ target, nativeEvent }) =>
+                    changeUrl(target.value, (nativeEvent as InputEvent).inputType === "insertFromPaste")
+                  }
+                  onBlur={() => setListed(url)}
+                />
+              </Field>
+            )}
             <ProjectField action="app.create" className="col-span-full" />
-            <Field label={t("name")} hint={t("hint.name")} error={name && !isValidName(name) && t("invalidName")}>
+            <Field
+              label={t("name")}
+              hint={kind === "git" ? t("hint.name") : undefined}
+              error={name && !isValidName(name) && t("invalidName")}
+            >
               <Input required autoCapitalize="none" value={name} onChange={(event) => setName(event.target.value)} />
             </Field>
-            <RefField key={url} refs={refs.data} loading={refs.isFetching} value={ref} onChange={setRef} />
-            <Field label={t("subdir")} hint={t("hint.subdir")} className="col-span-full">
-              <Input autoCapitalize="none" value={subdir} onChange={(event) => setSubdir(event.target.value)} />
-            </Field>
-            <div className="col-span-full">
-              <CredentialField
-                url={url}
-                value={credential}
-                onChange={(next) => {
-                  setCredential(next);
-                  setFailure(undefined);
-                }}
-              />
-            </div>
+            {kind === "git" && (
+              <>
+                <RefField key={url} refs={refs.data} loading={refs.isFetching} value={ref} onChange={setRef} />
+                <Field label={t("subdir")} hint={t("hint.subdir")} className="col-span-full">
+                  <Input autoCapitalize="none" value={subdir} onChange={(event) => setSubdir(event.target.value)} />
+                </Field>
+                <div className="col-span-full">
+                  <CredentialField
+                    url={url}
+                    value={credential}
+                    onChange={(next) => {
+                      setCredential(next);
+                      setFailure(undefined);
+                    }}
+                  />
+                </div>
+              </>
+            )}
           </fieldset>
           {!!error && <Problem error={error} className="mx-4 mb-4" />}
           <div className="flex flex-wrap items-center justify-end gap-2 border-t px-4 py-3">

@@ -4,6 +4,7 @@ export const en = {
   sections: "Application sections",
   moreActions: "More actions",
   actions: "Actions",
+  uploaded: "Uploaded",
   defaultBranch: "default branch",
   component: "Component",
   provider: "Provider",

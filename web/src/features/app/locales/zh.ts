@@ -7,6 +7,7 @@ export const zh: Translation<typeof en> = {
   sections: "应用页面",
   moreActions: "更多操作",
   actions: "操作",
+  uploaded: "已上传",
   defaultBranch: "默认分支",
   component: "组件",
   provider: "算力资源",

@@ -1,9 +1,12 @@
 export const en = {
   title: "Import an application",
-  description: "Paste a Git URL. IARNet finds the components, and you review them before anything runs.",
+  description:
+    "Paste a Git URL, an image or a Compose file. IARNet finds the components, and you review them before anything runs.",
   importName: "Import {{name}}",
   steps: "Steps",
-  step: { repository: "Repository", components: "Components", plan: "Plan" },
+  step: { repository: "Source", components: "Components", plan: "Plan" },
+  source: "Source",
+  sources: { git: "Git repository", image: "Image", compose: "Compose file" },
   url: "Repository URL",
   name: "Application name",
   invalidName: "Use up to 40 lowercase letters, digits and dashes.",
@@ -30,6 +33,8 @@ export const en = {
   key: "Private key",
   hint: {
     url: "An HTTPS or SSH URL of any Git server, such as GitHub, GitLab or Bitbucket.",
+    image: "Its port is detected when it first starts.",
+    compose: "Each service needs an image. To build one or to mount files, run iarnet deploy in their directory.",
     name: "Filled in from the URL.",
     branch: "Listed once the URL is entered.",
     subdir: "Optional. Limits the application to one directory of the repository.",

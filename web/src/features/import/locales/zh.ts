@@ -3,10 +3,12 @@ import type { en } from "./en";
 
 export const zh: Translation<typeof en> = {
   title: "导入应用",
-  description: "粘贴 Git 仓库 URL，系统将自动识别应用组件，经你确认后再部署。",
+  description: "粘贴 Git 仓库 URL、镜像名称或 Compose 文件，系统将自动识别应用组件，经你确认后再部署。",
   importName: "导入 {{name}}",
   steps: "步骤",
-  step: { repository: "Git 仓库", components: "组件", plan: "部署计划" },
+  step: { repository: "来源", components: "组件", plan: "部署计划" },
+  source: "来源",
+  sources: { git: "Git 仓库", image: "镜像", compose: "Compose 文件" },
   url: "Git 仓库 URL",
   name: "应用名称",
   invalidName: "请使用小写字母、数字和连字符，最多 40 个字符。",
@@ -32,6 +34,8 @@ export const zh: Translation<typeof en> = {
   key: "私钥",
   hint: {
     url: "支持 GitHub、GitLab、Bitbucket 等任意 Git 服务的 HTTPS 或 SSH 地址。",
+    image: "端口会在首次启动时自动检测。",
+    compose: "每个服务都需要指定镜像。如需构建镜像或挂载文件，请在其目录中运行 iarnet deploy。",
     name: "根据 URL 自动填写。",
     branch: "输入 URL 后自动列出。",
     subdir: "可选，仅导入仓库中的某个目录。",

@@ -1,0 +1,135 @@
+"""Sends the files of a directory that a node does not have yet."""
+
+import io
+import os
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path, PurePosixPath
+
+from iarnet.cli.client import ApiClient
+from iarnet.cli.directory_files import (
+    ENV_FILES,
+    IGNORE_FILE,
+    DirectoryFiles,
+    LocalFile,
+    build_read_error,
+    list_directory_files,
+    read_link,
+)
+from iarnet.cli.rest import schemas
+from iarnet.cli.session import CliSession
+from iarnet.errors import InvalidInput, SourceTooLarge
+from iarnet.models.quantity import format_size
+from iarnet.sources.generated_commits import begin_object_hash
+
+_READ_BYTES = 1 << 20
+# An interruption loses at most one request.
+_REQUEST_BYTES = 8 << 20
+_NAMED_PATHS = 5
+
+
+def upload_directory(session: CliSession, client: ApiClient, root: Path) -> str:
+    """Upload a directory to the client's project, say what is sent, and return its commit.
+
+    Raises:
+        InvalidInput: The directory is empty or unreadable, or contains the user's home directory.
+        SourceTooLarge: It exceeds the node's limits. Nothing has been sent.
+    """
+    if Path(session.environ.get("HOME") or Path.home()).resolve().is_relative_to(root):
+        hint = "Change to the application's directory, or name an application with -a APP."
+        raise InvalidInput("Your home directory is never uploaded.", where=str(root), hint=hint)
+    selected = list_directory_files(root, session.environ)
+    _check_files(selected, client.get("uploads", "limits"))
+    _print_selection(session, selected)
+    blobs = {file: _hash_file(root, file) for file in selected.files}
+    state = client.post("uploads", body={"files": [file._asdict() | {"blob": id} for file, id in blobs.items()]})
+    by_blob = {id: file for file, id in blobs.items()}
+    missing = sorted(by_blob[id] for id in state["missing"])
+    for batch in _split_requests(missing):
+        session.output.print_note(f"Sending {_count(batch)}: {_abbreviate([file.path for file in batch])}")
+        content = (part for file in batch for part in _encode_blob(root, file, blobs[file]))
+        client.upload("uploads", "content", content=content, commit=state["commit"])
+    if not missing:
+        session.output.print_note("The node already has every file.")
+    return state["commit"]
+
+
+def _check_files(selected: DirectoryFiles, limits: schemas.UploadLimits) -> None:
+    files, where = selected.files, str(selected.root)
+    if not files:
+        hint = "Change to the application's directory, or name an application with -a APP."
+        raise InvalidInput("The directory has no files that are not ignored.", where=where, hint=hint)
+    if path := next((f.path for f in files if f.path.encode(errors="ignore").decode() != f.path), None):
+        raise InvalidInput(f"The name {path!a} is not UTF-8.", where=where, hint="Rename the file.")
+    has_too_many = len(files) > limits["max_files"]
+    if not has_too_many and sum(file.size_bytes for file in files) <= limits["max_bytes"]:
+        return
+    totals: Counter[str] = Counter()
+    for file in files:
+        totals["".join(file.path.partition("/")[:2])] += 1 if has_too_many else file.size_bytes
+    describe = "{:,} files".format if has_too_many else format_size
+    largest = ", ".join(f"{path} ({describe(total)})" for path, total in totals.most_common(_NAMED_PATHS))
+    limit = describe(limits["max_files"] if has_too_many else limits["max_bytes"])
+    raise SourceTooLarge(
+        f"The directory has {_count(files)}, and the node accepts {limit}. The largest parts are {largest}.",
+        where=where,
+        hint=f"List what the application does not need in {IGNORE_FILE}"
+        + ("." if has_too_many else ", or raise git.max_upload_size on the node."),
+    )
+
+
+def _print_selection(session: CliSession, selected: DirectoryFiles) -> None:
+    note = session.output.print_note
+    note(f"Uploading {selected.root}: {_count(selected.files)}.")
+    if selected.ignored:
+        note(f"Ignored: {_abbreviate(selected.ignored)}")
+    if env := next((path for path in selected.ignored if any(map(PurePosixPath(path).match, ENV_FILES))), None):
+        note(f"To set the variables of {env}, pass it with --secret-env-file.")
+    if links := selected.outside_links:
+        note(f"warning: Links that leave the directory are not sent: {_abbreviate(links)}", style="yellow")
+
+
+def _hash_file(root: Path, file: LocalFile) -> str:
+    digest = begin_object_hash("blob", file.size_bytes)
+    for part in _read_file(root, file):
+        digest.update(part)
+    return digest.hexdigest()
+
+
+def _encode_blob(root: Path, file: LocalFile, id: str) -> Iterator[bytes]:
+    yield id.encode()
+    yield from _read_file(root, file)
+
+
+def _read_file(root: Path, file: LocalFile) -> Iterator[bytes]:
+    def open_unless_link(name: str, flags: int) -> int:
+        return os.open(name, flags | getattr(os, "O_NOFOLLOW", 0))
+
+    path, is_link = root / file.path, file.mode == "120000"
+    try:
+        with io.BytesIO(read_link(path)) if is_link else open(path, "rb", opener=open_unless_link) as stream:
+            while (part := stream.read(_READ_BYTES)) and stream.tell() <= file.size_bytes:
+                yield part
+            if stream.tell() != file.size_bytes:
+                hint = f"Try again, or list it in {IGNORE_FILE}."
+                raise InvalidInput("A file has changed during the upload.", where=str(path), hint=hint)
+    except OSError as error:
+        raise build_read_error(error) from error
+
+
+def _split_requests(files: Sequence[LocalFile]) -> Iterator[Sequence[LocalFile]]:
+    start = size = 0
+    for end, file in enumerate(files, 1):
+        size += file.size_bytes
+        if size >= _REQUEST_BYTES or end == len(files):
+            yield files[start:end]
+            start, size = end, 0
+
+
+def _count(files: Sequence[LocalFile]) -> str:
+    return f"{len(files):,} file{'s' * (len(files) != 1)} ({format_size(sum(f.size_bytes for f in files))})"
+
+
+def _abbreviate(paths: Sequence[str]) -> str:
+    more = len(paths) - _NAMED_PATHS
+    return ", ".join(paths[:_NAMED_PATHS]) + (f" and {more:,} more" if more > 0 else "")
