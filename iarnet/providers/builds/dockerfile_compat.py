@@ -16,7 +16,7 @@ import re
 from collections import ChainMap
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from iarnet.errors import BuildFailed
 from iarnet.models.image import is_locally_built
@@ -30,11 +30,8 @@ from iarnet.providers.builds.dockerfile_syntax import (
     format_instruction,
 )
 from iarnet.runtime.dockerfile_inputs import SHELL_VARIABLE, parse_secret_mount
-from iarnet.runtime.dockerfile_parser import parse_dockerfile
+from iarnet.runtime.dockerfile_parser import Command, parse_dockerfile
 from iarnet.sources.base import RemoteSource
-
-if TYPE_CHECKING:
-    from dockerfile import Command
 
 FRONTEND_ARG = "BUILDKIT_SYNTAX"
 """The build argument that overrides the `syntax` directive."""
@@ -242,7 +239,7 @@ class _Adapter:
             text, frozenset(self._declared), images, self._stage_names, triggers, tuple(self._downloads)
         )
 
-    def adapt(self, command: "Command") -> str:
+    def adapt(self, command: Command) -> str:
         keyword, self._where = command.cmd.upper(), f"{self._options.where}:{command.start_line}"
         try:
             if keyword == "RUN" and _is_shell_heredoc(command):
@@ -264,7 +261,7 @@ class _Adapter:
                 hint="Rewrite the instruction without it.",
             ) from error
 
-    def _rewrite(self, keyword: str, command: "Command") -> str:
+    def _rewrite(self, keyword: str, command: Command) -> str:
         line: str = command.original.partition("\n")[0].strip()
         match keyword:
             case "FROM":
@@ -289,7 +286,7 @@ class _Adapter:
                 self._stage.triggers.append(trigger)
         return line
 
-    def _run(self, command: "Command", words: Sequence[str], *, as_json: bool) -> str:
+    def _run(self, command: Command, words: Sequence[str], *, as_json: bool) -> str:
         """Return a `RUN` instruction with the secrets that it mounts or that its stage declares."""
         secrets, flags = self._options.secrets, []
         variables = {name: name for name in sorted(self._stage.secrets)} if self._stage else {}
@@ -335,7 +332,7 @@ class _Adapter:
         if not self._stage and sum(map(len, self._global_args.values())) > _EXPANSION_BUDGET:
             raise ExpansionTooLong
 
-    def _start_stage(self, command: "Command") -> str:
+    def _start_stage(self, command: Command) -> str:
         name, *rest = command.value or ("",)
         name, platform = self._expand_globally(name), self._platform(command.flags)
         if not _LITERAL_IMAGE.fullmatch(name):
@@ -372,7 +369,7 @@ class _Adapter:
         platform = (platform if "/" in platform or platform == "linux" else f"linux/{platform}").lower()
         return "" if platform in (self._options.platform, "linux") else platform
 
-    def _add(self, command: "Command") -> str:
+    def _add(self, command: Command) -> str:
         """Return an `ADD` for each run of local sources, and a `COPY` for each remote one."""
         flags, (*words, target) = self._flags(command), command.value or ("",)
         values = [self._expand_in_stage(word) for word in words]
@@ -406,7 +403,7 @@ class _Adapter:
             "COPY", [f"--from={self._options.downloads_image}", *kept], [path, target], as_json=True
         )
 
-    def _flags(self, command: "Command") -> list[str]:
+    def _flags(self, command: Command) -> list[str]:
         return [
             _replace_image_in_flag(flag, self._stage_names, lambda name: self._use_image(name).reference)
             for flag in command.flags
@@ -473,13 +470,13 @@ def _format_mount(options: Mapping[str, str]) -> str:
     return f"--mount={row.getvalue()}"
 
 
-def _stage_name(command: "Command") -> str:
+def _stage_name(command: Command) -> str:
     words = command.value
     is_named = command.cmd.upper() == "FROM" and len(words) == 3 and words[1].lower() == "as"
     return words[2].lower() if is_named else ""
 
 
-def _is_shell_heredoc(command: "Command") -> bool:
+def _is_shell_heredoc(command: Command) -> bool:
     """Return whether the instruction is nothing but one heredoc for the default shell."""
     is_alone = len(command.heredocs) == 1 and re.fullmatch(r"<<-?\s*[\"']?\w+[\"']?", " ".join(command.value))
     return bool(is_alone) and not command.heredocs[0].content.startswith("#!")

@@ -11,13 +11,9 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from iarnet.errors import BuildFailed
-from iarnet.runtime.dockerfile_parser import parse_dockerfile
-
-if TYPE_CHECKING:
-    from dockerfile import Command
+from iarnet.runtime.dockerfile_parser import Command, parse_dockerfile
 
 INSTRUCTIONS = frozenset({
     "ADD", "ARG", "CMD", "COPY", "ENTRYPOINT", "ENV", "EXPOSE", "FROM", "HEALTHCHECK", "LABEL", "MAINTAINER",
@@ -36,7 +32,7 @@ _VARIABLE = r"\$(?:\{(?P<braced>\w+)(?:(?P<operator>:?[-+])(?P<word>[^}]{0,4096}
 class Dockerfile:
     """A parsed Dockerfile. `frontend` is the image that its `syntax` directive names, or empty."""
 
-    commands: tuple["Command", ...]
+    commands: tuple[Command, ...]
     frontend: str
     escape: str
 
@@ -87,7 +83,7 @@ def format_instruction(keyword: str, flags: Sequence[str], words: Sequence[str],
     return " ".join((keyword, *quoted, arguments)).rstrip(" ")
 
 
-def format_heredocs(command: "Command", escape: str) -> str:
+def format_heredocs(command: Command, escape: str) -> str:
     """Return the lines that follow an instruction with heredocs, starting with a line break.
 
     An engine without heredocs reads these lines as instructions. It rejects the whole Dockerfile before it runs any,

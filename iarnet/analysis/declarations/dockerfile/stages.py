@@ -1,4 +1,4 @@
-"""Evaluation of a Dockerfile's stages, instruction by instruction, using BuildKit's parser.
+"""Evaluation of a Dockerfile's stages, instruction by instruction.
 
 Where a function takes `target`, it names the stage to inspect; the default is the last stage.
 """

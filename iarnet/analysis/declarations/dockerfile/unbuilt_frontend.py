@@ -2,12 +2,9 @@
 
 import re
 from posixpath import join, normpath
-from typing import TYPE_CHECKING
 
 from iarnet.analysis.base import RepoFiles
-
-if TYPE_CHECKING:
-    from dockerfile import Command
+from iarnet.runtime.dockerfile_parser import Command
 
 _INDEX_HTML_PATH = r"[\"'`](?:\.{0,2}/){0,3}((?:[\w-]{1,40}/){1,3})index\.html[\"'`]"
 _SOURCE_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts")
@@ -15,7 +12,7 @@ _BUILD_COMMAND = re.compile(r"\b(?:build|compile|generate|grunt|gulp|make|vite|w
 _WHOLE_CONTEXT = frozenset({".", "./"})
 
 
-def find_unbuilt_frontend(files: RepoFiles, directory: str, commands: tuple["Command", ...]) -> str:
+def find_unbuilt_frontend(files: RepoFiles, directory: str, commands: tuple[Command, ...]) -> str:
     """Return the Git-ignored directory from which a server reads `index.html`, or an empty string.
 
     This applies only to a Dockerfile that copies the whole project and runs no build, because its authors build the

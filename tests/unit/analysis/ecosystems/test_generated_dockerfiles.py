@@ -1,11 +1,11 @@
-"""Generated Dockerfiles, checked with BuildKit's parser."""
+"""Generated Dockerfiles."""
 
-import dockerfile as parser
 import pytest
 
 from iarnet.analysis.base import ProjectProfile
 from iarnet.analysis.dockerfiles.instructions import cmd_instruction, needs_shell, prefix_last_command_with_exec
 from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
+from iarnet.runtime.dockerfile_parser import parse_dockerfile
 from tests.unit.analysis.ecosystems.detection import package_json, try_detect
 
 BUILD_SAMPLES = {
@@ -37,7 +37,7 @@ def sample_dockerfile(name: str) -> str:
 @pytest.mark.parametrize("name", BUILD_SAMPLES)
 def test_dockerfile_is_portable_and_runs_as_non_root(name: str) -> None:
     text = sample_dockerfile(name)
-    commands = parser.parse_string(text)
+    commands = parse_dockerfile(text)
     last = max(i for i, command in enumerate(commands) if command.cmd.upper() == "FROM")
     final = {command.cmd.upper(): command for command in commands[last:]}
     assert final["USER"].value[0] not in ("0", "root")
