@@ -16,6 +16,7 @@ import httpx
 
 from iarnet.cli.doctor.devices import check_devices
 from iarnet.cli.doctor.egress import check_engine_egress
+from iarnet.cli.doctor.engine_features import check_engine_kind, check_helper_images
 from iarnet.cli.doctor.firewall import check_firewall
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.errors import IarnetError, InvalidConfig, PrerequisiteMissing
@@ -94,6 +95,8 @@ def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: st
     else:
         yield DoctorCheckResult(name="docker", state="ok", message=message)
     clock_check = _check_clock(machine, info)  # before the slow checks, whose time would count as skew
+    yield from check_engine_kind(version, info)
+    yield from check_helper_images(machine.settings, engine, info)
     networks = engine.get("/networks").raise_for_status().json()
     network_check = _check_network_pool(machine, networks)
     yield network_check

@@ -60,7 +60,7 @@ def _check_port(machine: DoctorCheckContext, port: _Port) -> DoctorCheckResult:
         try:
             probe.bind((port.host, port.number))
         except OSError as error:
-            return _report_own_listener(machine, port, error) or _report_bind_error(port, error)
+            return _report_own_listener(machine, port, error) or _report_bind_error(machine, port, error)
     return DoctorCheckResult(name=port.name, state="ok", message=f"{address} is free")
 
 
@@ -76,15 +76,17 @@ def _report_own_listener(machine: DoctorCheckContext, port: _Port, error: OSErro
     return None
 
 
-def _report_bind_error(port: _Port, error: OSError) -> DoctorCheckResult:
+def _report_bind_error(machine: DoctorCheckContext, port: _Port, error: OSError) -> DoctorCheckResult:
     message = f"can't bind {port.host}:{port.number}: {error.strerror or error}"
     action = "Free the port"
     if error.errno == errno.EADDRINUSE and (holder := _find_listener(port.number)):
         message = f"{port.host}:{port.number} is in use by {_describe_process(holder)}"
         action = "Stop that process"
     elif error.errno == errno.EACCES:
+        lowest = min(each.number for each in _required_ports(machine) if each.number)
+        write = f"echo net.ipv4.ip_unprivileged_port_start={lowest} | sudo tee /etc/sysctl.d/60-iarnet.conf"
         action = (
-            f"Allow unprivileged use of the port (`sudo sysctl net.ipv4.ip_unprivileged_port_start={port.number}`)"
+            f"Run the node as a system service, or let all users bind the port (`{write} && sudo sysctl --system`)"
         )
     fix = f"{port.consequence}{action}, or set `{port.key}` to another port."
     return DoctorCheckResult(name=port.name, state=port.state, message=message, fix=fix)

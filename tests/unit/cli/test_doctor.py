@@ -1,3 +1,4 @@
+import errno
 import json
 import os
 import socket
@@ -247,3 +248,36 @@ def test_says_why_builds_cannot_be_limited(run_doctor, engine, info, reason):
     responses["info"] |= dict.fromkeys(("MemoryLimit", "CpuCfsQuota", "PidsLimit"), True) | info
     check = run_doctor(docker__host=address)["build limits"]
     assert (check.state, reason in check.message, bool(check.fix)) == ("warn", True, True)
+
+
+def test_advises_one_persistent_setting_for_all_privileged_ports(run_doctor, monkeypatch):
+    def refuse(*_):
+        raise PermissionError(errno.EACCES, "Permission denied")
+
+    monkeypatch.setattr(socket.socket, "bind", refuse)
+    found = run_doctor(gateway__http_port="80", gateway__https_port="443")
+    for name in ("gateway HTTP port", "gateway HTTPS port"):
+        assert "port_start=80 | sudo tee /etc/sysctl.d/" in found[name].fix
+
+
+@pytest.mark.parametrize(
+    ("route", "fields", "expected"),
+    [
+        ("version", {"Components": [{"Name": "Podman Engine"}]}, "BuildKit"),
+        ("info", {"OperatingSystem": "Docker Desktop"}, "domains"),
+        ("info", {"SecurityOptions": ["name=rootless"]}, "domains"),
+    ],
+)
+def test_names_what_an_engine_lacks(run_doctor, engine, route, fields, expected):
+    engine[1][route] |= fields
+    assert expected in run_doctor(docker__host=engine[0])["engine"].message
+
+
+@pytest.mark.docker
+@pytest.mark.slow
+def test_missing_helper_image_fails_for_an_ordinary_user(run_doctor, docker_url, monkeypatch):
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    found = run_doctor(
+        docker__host=docker_url, gateway__image="localhost:1/none", volumes__helper_image="busybox:stable"
+    )
+    assert (found["network helper"].state, found["volume helper"].state) == ("fail", "ok")
