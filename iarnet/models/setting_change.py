@@ -72,5 +72,5 @@ class SettingChange(Value):
 
     def describe(self) -> str:
         """Return a note for the result of a deployment."""
-        verb = "kept" if self.action == "keep" else f"{self.action}d"
+        verb = "did not change" if self.action == "keep" else f"{self.action}d"
         return f"{self.location}: {verb} {self.key}. {self.reason}".strip()

@@ -113,7 +113,9 @@ def _plan_removal(key: str, current: Value, digest: str) -> SettingChange:
             return keep_setting(key, "It is no longer declared, and stays disabled.")
         case ScheduleSettings():
             change = build_change(key, current, current.model_copy(update={"enabled": False}))
-            return change.model_copy(update={"reason": "It is no longer declared. Existing backups are kept."})
+            return change.model_copy(
+                update={"reason": "It is no longer declared, so it is disabled. Existing backups are kept."}
+            )
         case DomainSpec(certificate="uploaded"):
             return keep_setting(key, "Removing it would delete its uploaded key, so that needs a command.")
         case BindingOptions(replaces=str(name)):

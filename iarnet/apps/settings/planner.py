@@ -73,6 +73,8 @@ class SettingsPlanner:
             IarnetError: The API would refuse an entry. The location is the entry's line.
         """
         request = prepare.request
+        if request.cause == "rollback" and request.revision and not prepare.compensation:
+            return SettingsPlan(snapshot, await self._list_unreverted(request.app, request.revision))
         if prepare.kind != "deploy" or request.revision is not None or request.cause not in _APPLYING_CAUSES:
             return SettingsPlan(snapshot)
         app = await self.store.apps.get(request.app)
@@ -91,6 +93,19 @@ class SettingsPlanner:
             return SettingsPlan(snapshot, (*(keep_setting(key, reason, locations[key]) for key in entries), *kept))
         plan = await self._plan_entries(prepare, snapshot, app, entries, locations)
         return replace(plan, changes=(*plan.changes, *kept))
+
+    async def _list_unreverted(self, name: str, number: int) -> tuple[SettingChange, ...]:
+        """Name the entries of a revision's file that the running commit has changed or removed."""
+        app, target = await self.store.apps.get(name), await self.store.revisions.get(name, number)
+        if not (target and app.commit) or target.commit == app.commit or await self.store.environments.find(name):
+            return ()
+        reason = "A rollback does not restore it. To do so, deploy the earlier file."
+        with suppress(IarnetError):  # a note must not keep a rollback from finishing
+            if (old := await self._read_file(app, target.commit)) and old.entries:
+                running = await self._read_file(app, app.commit)
+                keys = (key for key, each in old.entries.items() if not running or running.entries.get(key) != each)
+                return tuple(keep_setting(key, reason, old.locations[key]) for key in keys)
+        return ()
 
     async def _read_file(self, app: App, commit: str) -> SettingsFile | None:
         if app.git.declaration or (source := await self.store.revisions.get_source(app.name, commit)) is None:

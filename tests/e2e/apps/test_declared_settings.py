@@ -135,3 +135,5 @@ def test_resource_replaces_a_compose_service_and_follows_its_settings(node: Node
     node.ok("deploy", "till")
     assert node.containers("till").keys() == {"web"}
     assert run_shell(node, "till", 'psql "$DATABASE_URL" -Atc "TABLE orders"') == "7"
+    done = node.ok("rollback", "till")
+    assert "bindings.sales. A rollback does not restore it" in " ".join((done.out + done.err).split())
