@@ -120,7 +120,10 @@ def _infer_app(ctx: typer.Context, words: list[str], *, is_required: bool, fallb
     app = matches[0]
     # `env rm blog TOKEN` and `exec web reset -a blog` may be meant for blog.
     suspects = {*words[:1], *(word for flag, word in pairwise(words) if flag in ("-a", "--app"))}
-    own = {app, *(part["name"] for each in apps if each["name"] == app for part in each["components"])}
+    components = {part["name"] for each in apps if each["name"] == app for part in each["components"]}
+    if words[:1] == [app] and app not in components:
+        ctx.fail(f"The application is not an argument of this command. Leave out {app}, or write -a {app}.")
+    own = {app, *components}
     if other := next((each["name"] for each in apps if each["name"] in suspects - own), None):
         ctx.fail(f"{other} is another application. Put -a {other} or -a {app} before the arguments.")
     if ctx.params.get("yes"):

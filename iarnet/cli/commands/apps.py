@@ -21,6 +21,7 @@ from iarnet.cli.arguments import (
     SecretOption,
     SetOption,
     SubdirOption,
+    is_app_name,
 )
 from iarnet.cli.commands.usage import format_instance_uptime
 from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
@@ -37,7 +38,7 @@ from iarnet.cli.variables import (
     SecretEnvFileOption,
     parse_variable_options,
 )
-from iarnet.errors import NotFound
+from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.names import DEFAULT_PROJECT
 from iarnet.models.quantity import format_size
 
@@ -190,6 +191,9 @@ def show_plan(
 ) -> None:
     """Preview the operations of a deployment."""
     session = get_session(ctx)
+    if not is_app_name(app):
+        hint = "Import a new application with `iarnet apps import SOURCE`, and then run `iarnet plan APP`."
+        raise InvalidInput("A plan needs the name of an application.", where="APP", hint=hint)
     body = {
         **parse_overrides(session, app, settings, secrets),
         **parse_variable_options(session, env, env_files, secret_env_files, compose_files),

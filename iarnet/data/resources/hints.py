@@ -19,7 +19,7 @@ def adapt_failure(failure: DeploymentFailure, resource: str) -> DeploymentFailur
     sentences = _SENTENCE_END.split(_OVERRIDE.sub(f"{command} --set ", failure.hint))
     kept = [each for each in sentences if each and "iarnet retry" not in each]
     if len(kept) < len(sentences) and not any(command in each for each in kept):
-        kept.append(f"Fix the cause, then run `{command}`, with --set for each setting that is to change.")
+        kept.append(f"Fix the cause, then run `{command}`, and correct the settings if necessary.")
     if ".placement." in failure.hint:
         kept.append("To place a new resource elsewhere, delete it and create it again.")
     return failure.model_copy(update={"hint": " ".join(kept)})

@@ -24,6 +24,8 @@ def test_commands_find_the_application_of_the_directory(running: NodeProcess, tm
 
     run("deploy . --ref HEAD")
     run("apps import . --ref HEAD --name nearby-mail --subdir mail")
+    for line in ("scale nearby 3", "env set nearby FOO bar", "domains add nearby a.test"):
+        assert "Leave out nearby" in run(line, code=2).err
     assert "Using nearby," in run("env set GREETING=hello").err
     assert "GREETING=hello" in run("exec -it web -- env").out
     assert httpx.get(run("open").out.strip(), timeout=60, trust_env=False).status_code < 500

@@ -23,6 +23,7 @@ WORKING = {
 }
 REFUSED = {
     "deplyo": "iarnet deploy",
+    "plan .": "iarnet apps import",
     "ps": "iarnet status",
     "status shp": "shop",
     "logs shop apu": "-c web",

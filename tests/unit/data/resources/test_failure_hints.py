@@ -5,7 +5,7 @@ import pytest
 from iarnet.data.resources.hints import adapt_failure
 from iarnet.models.deployment import DeploymentFailure
 
-AGAIN = "Fix the cause, then run `iarnet resources set main`, with --set for each setting that is to change."
+AGAIN = "Fix the cause, then run `iarnet resources set main`, and correct the settings if necessary."
 
 
 @pytest.mark.parametrize(
