@@ -65,7 +65,8 @@ def test_a_preview_is_created_promoted_and_deleted(
     page.get_by_role("button", name="Promote staged-br-main").click()
     submit("Promote")
     switcher = page.get_by_role("button", name="Environment: ")
-    expect(page).to_have_url("/ui/apps/staged/deployments")
+    # The URL changes before the tab has loaded, and the switcher keeps the tab that is shown.
+    expect(page.locator("nav a[href='/ui/apps/staged/deployments']")).to_have_attribute("aria-current", "page")
     switcher.click()
     page.get_by_role("menuitemradio", name="br-main").click()
     expect(switcher).to_have_text("br-main")

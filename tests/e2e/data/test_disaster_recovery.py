@@ -182,12 +182,15 @@ def test_application_returns_after_its_deletion_and_on_a_new_node(
 def test_newer_and_forged_manifests_change_nothing(old: NodeProcess, target: Path, tmp_path: Path) -> None:
     old.api("PUT", "/api/v1/secrets/tls/node-key", {"value": SECRET}).raise_for_status()
     source = repository(tmp_path / "album", iarnet_DOT_yaml=NOTES)
-    old.ok("deploy", source.url, "--secret", "files.env.KEY=tls/node-key")
+    assert "is a credential" in old.cli("deploy", source.url, "--secret", "files.env.KEY=tls/node-key").err
+    old.ok("deploy", "album")
     backup = old.ok("--json", "backups", "create", "album", "--target", "nas").json
     content = restic(target, "dump", backup["manifest"], "/manifest.json")
     assert SECRET not in content, "the project's administrators can read the target's key"
     manifest = json.loads(content)
     newer = forge(target, manifest | {"version": 1000}, "a" * 12)
+    manifest["revision"]["overrides"] = {"secrets": {"files.env.KEY": "tls/node-key"}}
+    thieving = forge(target, manifest, "f" * 12)
     manifest["revision"]["overrides"] = {"values": {"files.capabilities": "SYS_ADMIN"}}
     privileged = forge(target, manifest, "b" * 12)
     manifest["configuration"]["source"]["url"] = "file:///etc/a@[b]"
@@ -197,7 +200,7 @@ def test_newer_and_forged_manifests_change_nothing(old: NodeProcess, target: Pat
 
     refused = old.cli("backups", "restore", newer, "--yes")
     assert ("BackupTooNew" in refused.err, "Upgrade this node" in refused.err) == (True, True), refused.err
-    assert "restored/twin/tls/node-key" in old.cli("backups", "restore", backup["id"], "--as", "twin").err
+    assert "restored/twin/tls/node-key" in old.cli("backups", "restore", thieving, "--as", "twin").err
     operator = bearer(add_user_over_http(old.url, old.token, "olga", "operator"))
     for id, permission in ((privileged, "app.add_capabilities"), (local, "node.read_files")):
         old.api("POST", f"/api/v1/backups/{id}/restore", {"into": "twin"}, operator).raise_for_status()

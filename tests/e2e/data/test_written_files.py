@@ -52,7 +52,7 @@ def run_printed(node: NodeProcess, output: str, verb: str = "volumes create") ->
 
 
 def list_saved(node: NodeProcess, app: str) -> Any:
-    return node.ok("--json", "volumes", "files", "ls", app).json["saved_files"]
+    return [each for each in node.ok("--json", "volumes", "files", "ls").json["saved_files"] if each["app"] == app]
 
 
 def run_script(node: NodeProcess, app: str, script: str) -> str:
