@@ -14,7 +14,7 @@ QUICKSTART_kubernetes = tools.cluster.kubernetes
 $(if $(SHARD),$(if $(filter test-all,$(MAKECMDGOALS)),,$(error SHARD applies only to `make test-all`)))
 
 .DEFAULT_GOAL := help
-.PHONY: help venv machine machine-down check protos quick test journeys test-all durations bench chaos fuzz up down cluster cluster-down clean
+.PHONY: help venv runtime machine machine-down check protos quick test journeys test-all durations bench chaos fuzz up down cluster cluster-down clean
 .PHONY: docs openapi web web-optional web-types sdk build docker-build install
 .PHONY: api-check api-baseline
 # The virtual environment and the images build in parallel.
@@ -25,6 +25,10 @@ help: ## list the targets
 
 venv: ## create the virtual environment from requirements.lock
 	@$(PYTHON) tools/setup/virtualenv.py
+
+# What a node needs, without the development tools.
+runtime:
+	@$(PYTHON) tools/setup/virtualenv.py --runtime
 
 machine: ## provide a Docker engine and base images
 	@$(PYTHON) tools/setup/machine.py all
@@ -91,10 +95,10 @@ chaos: venv machine ## kill node and Temporal 1,000 times while deployments run 
 fuzz: venv ## analyze mutated repositories for a minute, or ARGS=SECONDS
 	@.venv/bin/python -m tools.chaos.fuzzing $(ARGS)
 
-up: venv machine web-optional ## start IARNet, and deploy APP=<git url> when given; PROVIDER=kubernetes deploys the shop to a cluster
+up: runtime machine web-optional ## start IARNet, and deploy APP=<git url> when given; PROVIDER=kubernetes deploys the shop to a cluster
 	@$(RUN) $(or $(QUICKSTART_$(PROVIDER)),$(error PROVIDER must be docker or kubernetes)) up $(APP)
 
-down: venv ## stop what `make up` started
+down: runtime ## stop what `make up` started
 	@$(RUN) $(QUICKSTART_kubernetes) down; status=$$?; $(RUN) $(QUICKSTART_docker) down && exit $$status
 
 cluster: venv machine web-optional ## start three nodes on this machine, and deploy the shop across them (needs root)
@@ -104,7 +108,7 @@ cluster: venv machine web-optional ## start three nodes on this machine, and dep
 cluster-down: venv ## remove what `make cluster` started, with its data
 	@.venv/bin/python -m tools.cluster down
 
-build: ## build the wheel in dist/
+build: ## build the wheels of the node and the client in dist/
 	@$(PYTHON) tools/setup/distribution.py build
 
 docker-build: ## build the container image (IMAGE=iarnet:latest)

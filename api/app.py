@@ -20,6 +20,7 @@ from api.idempotency import declare_idempotency_keys
 from api.middleware.audit import AuditMiddleware
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import MAX_PUBLIC_BODY_BYTES, BodyLimitMiddleware
+from api.middleware.client_version import ClientVersionMiddleware
 from api.middleware.idempotency import IdempotencyMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.middleware.stream_revocation import StreamRevocationMiddleware
@@ -278,6 +279,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 public_paths=list_public_paths(routes),
                 allowed_hosts=context.allowed_hosts,
             ),
+            Middleware(ClientVersionMiddleware),
             Middleware(StreamRevocationMiddleware),
             Middleware(
                 BodyLimitMiddleware,

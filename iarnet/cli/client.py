@@ -13,6 +13,7 @@ from urllib.parse import quote, urlsplit
 
 import httpx
 
+from iarnet import __version__
 from iarnet.cli.rest.routes import Routes
 from iarnet.errors import IarnetError, InvalidInput, NodeUnreachable, error_from_details
 
@@ -57,6 +58,11 @@ class ApiClient(Routes):
             hint = "Use 1 to 200 ASCII characters without spaces."
             raise InvalidInput("The idempotency key is invalid.", where="--idempotency-key", hint=hint)
         return replace(self, idempotency_key=key)
+
+    def fetch_public_url(self) -> str:
+        """Return the node's URL for a link that another machine may follow."""
+        public = self.get("node")["public_url"]
+        return public if public and self.is_local else self.address
 
     def download(self, *path: str, **query: Any) -> bytes:
         """Send a GET request and return the body as it is."""
@@ -194,6 +200,7 @@ class ApiClient(Routes):
     def _client(self, read_s: float) -> httpx.Client:
         return httpx.Client(
             base_url=self.address,
+            headers={"User-Agent": f"iarnet-cli/{__version__}"},
             timeout=httpx.Timeout(read_s, connect=_CONNECT_TIMEOUT_S),
             trust_env=not self.is_local,
             verify=_ssl_context(self.ca_file) if self.address.startswith("https") else False,

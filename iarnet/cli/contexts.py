@@ -1,10 +1,8 @@
 """The CLI's contexts: named nodes, each with a credential and a project, in one private file."""
 
-import fcntl
 import os
 import re
 import tempfile
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -78,7 +76,7 @@ class ContextFile:
         if not os.path.exists(self.path):
             return Contexts()
         try:
-            if self.path.stat().st_mode & 0o077:
+            if os.name == "posix" and self.path.stat().st_mode & 0o077:
                 hint = f"If the file is yours, run `chmod 600 {self.path}`."
                 raise InvalidConfig("The contexts file is accessible to other users.", where=where, hint=hint)
             return Contexts.model_validate_json(self.path.read_bytes())
@@ -101,22 +99,20 @@ class ContextFile:
 
     @contextmanager
     def _lock(self) -> Iterator[None]:
+        from filelock import FileLock, Timeout
+
         # A separate file, because the one with the contexts is replaced.
+        lock = FileLock(f"{self.path}.lock", timeout=_LOCK_TIMEOUT_S, mode=0o600)
         try:
             self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            descriptor = os.open(f"{self.path}.lock", os.O_CREAT | os.O_RDWR, 0o600)
+            held = lock.acquire()
+        except Timeout:
+            hint = "Resume or end the other `iarnet` command."
+            raise Conflict("Another command has locked the contexts file.", where=str(self.path), hint=hint) from None
         except OSError as error:
             raise self._access_error(error) from error
-        try:
-            deadline = time.monotonic() + _LOCK_TIMEOUT_S
-            while not _try_lock(descriptor):
-                if time.monotonic() > deadline:
-                    hint = "Resume or end the other `iarnet` command."
-                    raise Conflict("Another command has locked the contexts file.", where=str(self.path), hint=hint)
-                time.sleep(0.02)
+        with held:
             yield
-        finally:
-            os.close(descriptor)
 
     def _write(self, text: str) -> None:
         try:
@@ -160,11 +156,3 @@ def normalize_server_url(text: str) -> str:
         # The value is not repeated, because a URL may contain a password.
         raise InvalidInput("Invalid server URL.", where="SERVER", hint="Use the form https://host:8083.")
     return url
-
-
-def _try_lock(descriptor: int) -> bool:
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True

@@ -2,11 +2,8 @@
 
 import json
 import os
-import signal
 import sys
-import termios
 import threading
-import tty
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 
@@ -15,6 +12,7 @@ from websockets.frames import CloseCode
 from websockets.sync.client import ClientConnection
 
 from iarnet.cli.client import error_from_problem_details
+from iarnet.cli.raw_terminal import use_raw_mode
 from iarnet.errors import NodeUnreachable, Unauthorized
 from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_exec_frame
 
@@ -72,22 +70,16 @@ def _raw_mode(connection: ClientConnection) -> Iterator[None]:
         # Send from another thread: the signal may interrupt this one while it reads from the connection.
         threading.Thread(target=_send_size, args=(connection,), daemon=True).start()
 
-    original_attributes = termios.tcgetattr(sys.stdin)
-    previous_handler = signal.signal(signal.SIGWINCH, resized)
-    try:
-        tty.setraw(sys.stdin, termios.TCSADRAIN)  # keep input that was already typed
+    with use_raw_mode(resized):
         _send_size(connection)
         # Send the size again: on a busy machine, a program can miss the first resize.
         resend = threading.Timer(1.0, resized)
         resend.daemon = True
         resend.start()
         yield
-    finally:
-        signal.signal(signal.SIGWINCH, previous_handler)
-        termios.tcsetattr(sys.stdin, termios.TCSADRAIN, original_attributes)
 
 
 def _send_size(connection: ClientConnection) -> None:
-    size = os.get_terminal_size(sys.stdin.fileno())
+    size = os.get_terminal_size(sys.stdout.fileno())
     with suppress(ConnectionClosed):
         connection.send(encode_exec_frame(RESIZE, json.dumps({"Width": size.columns, "Height": size.lines}).encode()))

@@ -5,12 +5,14 @@ import os
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 from typer.core import TyperCommand
 
+from iarnet import __version__
 from iarnet.cli.app_selection import add_app_selection
 from iarnet.cli.arguments import is_app_name
 from iarnet.cli.command_groups import HELP_OPTIONS, CommandGroup, LazyCommands, LeafCommand
@@ -20,7 +22,7 @@ from iarnet.cli.help import format_command_sections
 from iarnet.cli.output import ConsoleOutput
 from iarnet.cli.session import CliSession
 from iarnet.cli.suggestions import suggest_usage
-from iarnet.errors import IarnetError, InvalidInput
+from iarnet.errors import IarnetError, InvalidInput, PrerequisiteMissing
 
 GLOBAL_OPTIONS = {
     "--json": 0,
@@ -99,7 +101,8 @@ def run_with_defaults(command: Callable[..., None], app: str | None = None) -> N
 @contextmanager
 def _report_errors(ctx: Any) -> Iterator[None]:
     try:
-        yield
+        with _explain_missing_modules():
+            yield
     except IarnetError as error:
         _get_output(ctx).print_error(error)
         raise typer.Exit(exit_code_for(error)) from error
@@ -111,11 +114,24 @@ def _report_errors(ctx: Any) -> Iterator[None]:
         raise typer.Exit(0) from None
 
 
+@contextmanager
+def _explain_missing_modules() -> Iterator[None]:
+    """In the client package, turn an import of the node's code into an error with a next step."""
+    try:
+        yield
+    except ModuleNotFoundError as error:
+        if find_spec("iarnet.store"):
+            raise
+        hint = "Run it on the node's machine, or replace the package iarnet-client with iarnet."
+        if error.name == "mcp":
+            hint = "Install iarnet-client with the extra `mcp`."
+        message = "This command needs more than the client package."
+        raise PrerequisiteMissing(message, where=error.name or "", hint=hint) from error
+
+
 def _print_version(requested: bool) -> None:
     if requested:
-        from importlib.metadata import version as installed_version
-
-        typer.echo(f"iarnet {installed_version('iarnet')}")
+        typer.echo(f"iarnet {__version__}")
         raise typer.Exit
 
 

@@ -12,8 +12,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from iarnet.access.identity.opaque_tokens import TEMPORAL_KEY_PREFIX
 from iarnet.errors import AlreadyExists, InvalidConfig
+from iarnet.models.access import TEMPORAL_KEY_PREFIX
 
 _FILE_HINT = "Correct the file, or set TEMPORAL_CONFIG_FILE to another one."
 

@@ -9,6 +9,8 @@ from pydantic import Field, StringConstraints, model_validator
 from iarnet.models.base import Value
 from iarnet.models.project import ProjectFilter, ProjectName
 
+TEMPORAL_KEY_PREFIX = "iarnet_temporal_"
+
 Action = Literal[
     "account.manage",
     "account.read",

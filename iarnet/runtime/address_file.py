@@ -4,7 +4,6 @@ A crash or power loss leaves the file behind, and any local user can then bind t
 with the process, so clients send the token only to an address whose file is locked.
 """
 
-import fcntl
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,6 +12,8 @@ from pathlib import Path
 @contextmanager
 def publish_address(path: Path, url: str) -> Iterator[None]:
     """Write `url` to `path` and lock the file for the duration of the block. The port must already be bound."""
+    import fcntl
+
     # Renaming a new file keeps a stale address from ever appearing locked.
     draft = path.with_name(f"{path.name}.new")
     with draft.open("w") as file:
@@ -34,6 +35,8 @@ def read_live_address(path: Path) -> str:
     """
     try:
         with path.open() as file:
+            import fcntl  # only here, because a client on Windows has neither the module nor the file
+
             try:
                 fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
             except BlockingIOError:

@@ -4,9 +4,11 @@ import asyncio
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 from urllib.parse import quote
 
-from ahocorasick_rs import BytesAhoCorasick, Implementation
+if TYPE_CHECKING:
+    from ahocorasick_rs import BytesAhoCorasick
 
 _MIN_LENGTH, _MAX_LENGTH = 6, 64
 _MISSES_PER_BYTE = 4
@@ -80,6 +82,8 @@ class PatternIndex:
         if len(prefixes) > _MAX_AUTOMATON_PREFIXES:
             return [n for n in range(len(data) - _MIN_LENGTH + 1) if data[n : n + _MIN_LENGTH] in prefixes]
         if (automaton := self._automaton) is None:
+            from ahocorasick_rs import BytesAhoCorasick, Implementation  # the client package lacks it
+
             automaton = BytesAhoCorasick(known := list(prefixes), implementation=Implementation.ContiguousNFA)
             self._automaton = automaton
             if len(known) != len(prefixes):  # any thread may log, while the event loop adds patterns

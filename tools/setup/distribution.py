@@ -24,6 +24,7 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.command == "build":
         print_progress(f"wheel   {build_wheel(arguments.directory)}")
+        print_progress(f"wheel   {_build_project(ROOT / 'client', arguments.directory, 'iarnet_client')}")
     else:
         install(arguments.directory.absolute())
 
@@ -31,10 +32,13 @@ def main() -> None:
 def build_wheel(directory: Path) -> Path:
     """Build the wheel in `directory`, with the web console, and return its path."""
     build_console()
-    run_logged(
-        "wheel", [find_uv(), "build", "--wheel", "--out-dir", str(directory), str(ROOT)], timeout=INSTALL_SECONDS
-    )
-    return max(directory.glob("iarnet-*.whl"), key=lambda wheel: wheel.stat().st_mtime)
+    return _build_project(ROOT, directory, "iarnet")
+
+
+def _build_project(project: Path, directory: Path, name: str) -> Path:
+    command = [find_uv(), "build", "--wheel", "--out-dir", str(directory), str(project)]
+    run_logged("wheel", command, timeout=INSTALL_SECONDS)
+    return max(directory.glob(f"{name}-*.whl"), key=lambda wheel: wheel.stat().st_mtime)
 
 
 def install(prefix: Path) -> None:

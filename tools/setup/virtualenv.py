@@ -1,4 +1,7 @@
-"""Create `.venv` with the hash-checked packages of `requirements.lock` and this project in editable mode."""
+"""Create `.venv` with the hash-checked packages of `requirements.lock` and this project in editable mode.
+
+With `--runtime`, it leaves out the development tools, but keeps those that are installed.
+"""
 
 import hashlib
 import os
@@ -22,19 +25,22 @@ OVERWRITTEN_PACKAGES = ("googleapis-common-protos", "opentelemetry-proto")
 def main() -> None:
     """Create or refresh the environment; return immediately if its inputs are unchanged."""
     interpreter = choose_interpreter()
-    stamp, wanted = VENV / ".stamp", _fingerprint(interpreter)
-    if (VENV / "bin" / "python").exists() and stamp.exists() and stamp.read_text() == wanted:
+    is_runtime, complete = sys.argv[1:] == ["--runtime"], _fingerprint(interpreter)
+    stamp, wanted = VENV / ".stamp", f"{complete} runtime" if is_runtime else complete
+    if (VENV / "bin" / "python").exists() and stamp.exists() and stamp.read_text() in (wanted, complete):
         return
     watch = Stopwatch()
     uv = find_uv()
     python = ("--python", str(VENV / "bin" / "python"))
-    locked = ("--compile-bytecode", "--require-hashes")
-    reinstall = [word for name in OVERWRITTEN_PACKAGES for word in ("--reinstall-package", name)]
+    lock = str(ROOT / "requirements.lock")
+    # uv also verifies the hashes of constraints.
+    install = ("pip", "install", *python, "--compile-bytecode", "--constraint", lock)
+    sync = ("pip", "sync", *python, "--compile-bytecode", "--require-hashes", lock)
     with exclusive_lock("environment"):
         for arguments in (
             ("venv", "--allow-existing", "--python", interpreter, str(VENV)),
-            ("pip", "sync", *python, *locked, str(ROOT / "requirements.lock")),
-            ("pip", "install", *python, *locked, *reinstall, "--no-deps", "-r", str(ROOT / "requirements.lock")),
+            (*install, "--only-binary=:all:", "-r", str(ROOT / "pyproject.toml")) if is_runtime else sync,
+            (*install, "--no-deps", "--reinstall", *OVERWRITTEN_PACKAGES),
             ("pip", "install", *python, "--no-deps", "--editable", str(ROOT)),
         ):
             run_logged("venv", [uv, *arguments], timeout=INSTALL_SECONDS)

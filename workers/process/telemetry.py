@@ -6,7 +6,6 @@ Temporal's interceptor creates the workflow and activity spans, and propagates t
 import asyncio
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager
-from importlib.metadata import version
 from threading import Thread
 from typing import Any
 
@@ -23,6 +22,7 @@ from temporalio.client import Interceptor, OutboundInterceptor, StartWorkflowInp
 from temporalio.contrib.opentelemetry import TracingInterceptor
 
 from activities.options import WATCH_WORKFLOW_TYPES
+from iarnet import __version__
 from iarnet.config.telemetry import TelemetrySettings
 from iarnet.errors import IarnetError
 from iarnet.runtime import tracing
@@ -41,7 +41,7 @@ async def export_traces(settings: TelemetrySettings, node: str) -> AsyncIterator
     """
     provider = TracerProvider(
         sampler=ParentBased(_ChangeSampler()),
-        resource=Resource.create({"service.name": "iarnet", "service.version": version("iarnet"), "host.name": node}),
+        resource=Resource.create({"service.name": "iarnet", "service.version": __version__, "host.name": node}),
         # Span events would contain stack traces, which belong in the log.
         span_limits=SpanLimits(max_events=0),
         shutdown_on_exit=False,

@@ -5,7 +5,6 @@ Watches never finish, so they upgrade automatically instead. See https://docs.te
 
 import asyncio
 from functools import cache
-from importlib.metadata import version
 from typing import Any
 
 import structlog
@@ -20,6 +19,7 @@ from temporalio.common import VersioningBehavior, WorkerDeploymentVersion
 from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import WorkerDeploymentConfig
 
+from iarnet import __version__
 from workers.sandbox import create_workflow_runner
 from workers.temporal.auto_upgrade import AutoUpgradeWorkflowRunner
 
@@ -48,7 +48,7 @@ def workflow_worker_options(build_id: str) -> dict[str, Any]:
 def unversioned_worker_options() -> dict[str, Any]:
     """Return the options of a worker that does not use versioning."""
     # The default build ID hashes every loaded module, which takes 0.2 s, or 3 s without cached bytecode.
-    return {"build_id": version("iarnet")}
+    return {"build_id": __version__}
 
 
 async def set_current_worker_version(client: Client, build_id: str) -> bool:

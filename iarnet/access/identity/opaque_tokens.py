@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from iarnet.store.interfaces.users import RefreshHashes
 
-TEMPORAL_KEY_PREFIX = "iarnet_temporal_"
 ID_PATTERN = r"[0-9a-f]{16}"
 _SECRET_PATTERN = r"[A-Za-z0-9_-]{43}"
 _API_TOKEN = re.compile(f"iarnet_api_({ID_PATTERN})_({_SECRET_PATTERN})")

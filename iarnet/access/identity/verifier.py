@@ -9,9 +9,9 @@ from typing import NamedTuple
 from pydantic import Field
 
 from iarnet.access.identity.key_ring import API_AUDIENCE, KeyRing
-from iarnet.access.identity.opaque_tokens import TEMPORAL_KEY_PREFIX, hash_secret, parse_api_token
+from iarnet.access.identity.opaque_tokens import hash_secret, parse_api_token
 from iarnet.config.auth import AuthSettings
-from iarnet.models.access import ACTION_RULES, LOCAL_ADMINISTRATOR, Action, Principal
+from iarnet.models.access import ACTION_RULES, LOCAL_ADMINISTRATOR, TEMPORAL_KEY_PREFIX, Action, Principal
 from iarnet.models.user import Credential, CredentialAccess
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store

@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Callable
-from importlib.metadata import version
 from typing import Any
 
 from mcp.server import MCPServer
@@ -11,6 +10,7 @@ from mcp.server.mcpserver.exceptions import ToolError, UnexpectedToolError
 from mcp.types import CallToolResult, InputRequiredResult, TextContent, ToolAnnotations
 from pydantic import ValidationError
 
+from iarnet import __version__
 from iarnet.cli.client import INVALID_FIELD_HINT, ApiClient
 from iarnet.cli.mcp_server.read_tools import ReadTools
 from iarnet.cli.mcp_server.results import UNTRUSTED_NOTICE, Failure, limit_size
@@ -33,7 +33,7 @@ def create_server(connect: Callable[[], ApiClient], *, allow_writes: bool) -> MC
         connect: Returns the client for one call, or raises `IarnetError`.
         allow_writes: Without it, the other tools are not registered.
     """
-    server = _Server("iarnet", instructions=_INSTRUCTIONS, version=version("iarnet"), log_level="WARNING")
+    server = _Server("iarnet", instructions=_INSTRUCTIONS, version=__version__, log_level="WARNING")
     for name in _list_tool_names(ReadTools):
         hints = ToolAnnotations(read_only_hint=True, open_world_hint=False)
         server.add_tool(getattr(ReadTools(connect), name), annotations=hints)

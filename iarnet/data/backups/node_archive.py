@@ -5,13 +5,13 @@ import tarfile
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from functools import partial
-from importlib.metadata import version
 from pathlib import Path
 from shutil import copyfileobj
 from typing import IO
 
 from sqlalchemy import make_url
 
+from iarnet import __version__
 from iarnet.config.settings import Settings
 from iarnet.errors import BackupCorrupt, Conflict, NotFound
 from iarnet.models.base import Timestamp, Value
@@ -64,7 +64,7 @@ async def write_archive(settings: Settings, config_files: Sequence[Path], file: 
     manifest = NodeManifest(
         node=settings.node_name,
         owner=owner,
-        version=version("iarnet"),
+        version=__version__,
         data_dir=settings.data_dir.absolute(),
         created_at=started_at,
     )

@@ -131,7 +131,7 @@ def deploy_with(program: Path, node: NodeProcess, app: str) -> None:
 def test_wheel_works_in_an_empty_environment(docker_url: str, node_name: str, tmp_path: Path) -> None:
     run(sys.executable, ROOT / "tools" / "setup" / "distribution.py", "build", tmp_path)
     run(sys.executable, "-m", "venv", tmp_path / "empty")
-    run(tmp_path / "empty" / "bin" / "pip", "install", "--no-compile", *tmp_path.glob("*.whl"), cwd=tmp_path)
+    run(tmp_path / "empty" / "bin" / "pip", "install", "--no-compile", *tmp_path.glob("iarnet-*.whl"), cwd=tmp_path)
     deploy_with(tmp_path / "empty" / "bin" / "iarnet", NodeProcess(tmp_path, docker_url, node_name), "from-wheel")
 
 
