@@ -49,7 +49,6 @@ class DeploymentRecordActivities:
 
     Args:
         node_selector: Chooses the node that executes a change.
-        publish_host: Hostname at which users reach the ports published on this node.
         on_domain_removed: Called with each domain of a deleted application.
         gateway: Queried for the ports that it failed to bind.
     """
@@ -58,14 +57,12 @@ class DeploymentRecordActivities:
         self,
         store: Store,
         node_selector: NodeSelector,
-        publish_host: str,
         clock: Clock,
         on_domain_removed: Callable[[str], Awaitable[None]],
         gateway: Gateway | None = None,
     ) -> None:
         self._store = store
         self._select_node = node_selector
-        self._host = publish_host
         self._port_checker = PublishedPortChecker()
         self._clock = clock
         self._on_domain_removed = on_domain_removed
@@ -244,9 +241,9 @@ class DeploymentRecordActivities:
 
     async def _select_addresses(self, app: str) -> tuple[dict[str, PublishedPort], list[str]]:
         """Return one published port per component, preferably one that works here, and notes on those that don't."""
-        ports = await load_published_ports(self._store, app, self._host)
+        ports = await load_published_ports(self._store, app)
         problems = await self._port_checker.explain_unreachable(app, ports, self._gateway)
-        worst_first = sorted(ports, key=lambda port: (port not in problems, port.is_entry, port.host == self._host))
+        worst_first = sorted(ports, key=lambda port: (port not in problems, port.is_entry, port.is_local))
         best = {port.component: port for port in worst_first}
         selected = {port.component: best[port.component] for port in ports}
         return selected, [problems[port] for port in selected.values() if port in problems]

@@ -75,6 +75,7 @@ class ApiContext:
         temporal_settings: The `temporal` section, with the ports that are bound.
         temporal_ui_socket: The socket of the embedded server's web UI.
         has_tls: The setting `tls.enabled`.
+        public_url: The URL of the API for other machines, if it is known.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
         shared_git_directory: The setting `git.shared_directory`.
         network_pool: The setting `docker.network_pool`.
@@ -125,6 +126,7 @@ class ApiContext:
     has_tls: bool = False
     task_queue: str = "iarnet"
     check_temporal_database: Callable[[], None] | None = None
+    public_url: str = ""
     allowed_hosts: tuple[str, ...] = ()
     shared_git_directory: Path | None = None
     upload_limits: UploadLimits = field(default_factory=UploadLimits)

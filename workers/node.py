@@ -152,9 +152,10 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
         asyncio.get_running_loop().add_signal_handler(number, stop_requested.set)
     async with run_node(settings, role, environment=environment) as node:
         if node.url:
-            print(f"IARNet is up.  Web console:  {describe_console_link(node.url, node.token)}")
-            print(f"               Listening on: {settings.api_address._replace(port=urlsplit(node.url).port or 0)}")
-            print(f"               API and docs: {format_docs_url(node.url, node.token)}", flush=True)
+            url = settings.get_public_url(port := urlsplit(node.url).port or 0) or node.url
+            print(f"IARNet is up.  Web console:  {describe_console_link(url, node.token)}")
+            print(f"               Listening on: {settings.api_address._replace(port=port)}")
+            print(f"               API and docs: {format_docs_url(url, node.token)}", flush=True)
         else:
             print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
         if node.url and settings.temporal.has_ui:

@@ -1,12 +1,11 @@
 """Route that describes this node."""
 
-from importlib.metadata import version
-
 from fastapi import APIRouter
 
 from api.deps import ContextDep, TemporalUiDep
 from api.errors import error_responses
 from api.permissions import require
+from iarnet import __version__
 from iarnet.models.base import Timestamp, Value
 
 router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_responses())
@@ -16,7 +15,8 @@ class NodeIdentity(Value):
     """Node identity. `owner` is the `iarnet.owner` label of its resources.
 
     `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
-    console's page that opens Temporal's web UI, and is empty unless the caller may use it.
+    console's page that opens Temporal's web UI, and is empty unless the caller may use it. `public_url` is
+    the URL of the API for other machines, and is empty if the node does not know it.
     """
 
     id: str
@@ -27,6 +27,7 @@ class NodeIdentity(Value):
     version: str
     namespace: str
     task_queue: str
+    public_url: str
     temporal_ui: str
     time: Timestamp
 
@@ -40,9 +41,10 @@ async def get_node(context: ContextDep, temporal_ui: TemporalUiDep) -> NodeIdent
         region=context.region,
         datacenter=context.datacenter,
         owner=context.owner,
-        version=version("iarnet"),
+        version=__version__,
         namespace=context.namespace,
         task_queue=context.task_queue,
+        public_url=context.public_url,
         temporal_ui=temporal_ui,
         time=context.clock(),
     )

@@ -223,7 +223,7 @@ async def find_latest_analysis(store: Store, app: App) -> Analysis | None:
 
 def map_provider_hosts(states: Iterable[ProviderState]) -> dict[str, str]:
     """Map provider IDs to hostnames."""
-    return {s.info.id: s.info.host for s in states}
+    return {s.info.id: s.info.public_host or s.info.host for s in states}
 
 
 def build_app_view(records: AppRecords) -> AppView:

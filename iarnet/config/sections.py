@@ -113,6 +113,16 @@ def _validate_database_url(text: str) -> str:
     return text
 
 
+def _validate_public_host(text: str) -> str:
+    try:
+        is_valid = not ipaddress.ip_address(text).is_unspecified
+    except ValueError:
+        is_valid = bool(re.fullmatch(r"[A-Za-z0-9._-]{0,253}", text))
+    if not is_valid:
+        raise ValueError("must be a host name or an IP address without a port, such as node.example.org")
+    return text
+
+
 def _validate_host(text: str) -> str:
     if not re.fullmatch(r"(?:\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+)(?::\d{1,5})?", text, re.ASCII):
         raise ValueError("must be a host with an optional port, such as registry.internal:5000")
@@ -126,6 +136,7 @@ def _expand_user(path: Path) -> Path:
 ListenAddress = Annotated[str, AfterValidator(_validate_address)]
 ListenAddressOrNone = Annotated[str, AfterValidator(_validate_address_or_none)]
 PeerAddress = Annotated[str, AfterValidator(_validate_peer)]
+PublicHost = Annotated[str, AfterValidator(_validate_public_host)]
 DatabaseUrl = Annotated[str, AfterValidator(_validate_database_url)]
 FilePath = Annotated[Path, AfterValidator(_expand_user)]
 PortNumber = Annotated[int, Field(ge=0, le=65535)]

@@ -45,12 +45,14 @@ from iarnet.config.sections import (
     ListenAddressOrNone,
     LoggingSettings,
     PeerAddress,
+    PublicHost,
     ResourceLimits,
     SecretsSettings,
     SocketAddress,
     SystemReservedResources,
     TemporalSettings,
     TlsSettings,
+    is_loopback,
     parse_address,
 )
 from iarnet.config.services import ServiceGatewaySettings
@@ -100,6 +102,9 @@ class Settings(Value):
     respawn: bool = Field(default=True, description="restart the node automatically if it is killed (Linux only)")
     insecure_listen: bool = Field(
         default=False, description="bind addresses without a host to all interfaces, even without TLS"
+    )
+    public_host: PublicHost = Field(
+        default="", description="name or IP address of this machine in links; empty uses the first of `allowed_hosts`"
     )
     allowed_hosts: tuple[str, ...] = Field(
         default=(), description="additional host names that the API accepts in the `Host` header"
@@ -166,6 +171,18 @@ class Settings(Value):
     def api_address(self) -> SocketAddress:
         """The API's listen address. Without a host, it is loopback unless TLS or `insecure_listen` is enabled."""
         return self._resolve_listen_address(self.listen_addr, tls_enabled=self.tls.enabled)
+
+    @property
+    def link_host(self) -> str:
+        """The host at which other machines reach this one, or "" if no setting names one."""
+        hosts = (*self.allowed_hosts, self.api_address.host)
+        return self.public_host or next((h for h in hosts if h not in ("0.0.0.0", "::") and not is_loopback(h)), "")
+
+    def get_public_url(self, port: int) -> str:
+        """Return the URL at which other machines reach the API on its bound port, or "" if there is none."""
+        if not self.link_host or is_loopback(self.api_address.host):
+            return ""
+        return f"{'https' if self.tls.enabled else 'http'}://{SocketAddress(self.link_host, port)}"
 
     @property
     def peer_address(self) -> SocketAddress | None:

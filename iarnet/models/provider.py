@@ -114,6 +114,7 @@ class ProviderInfo(Value):
     """Identity of a provider.
 
     Attributes:
+        public_host: The name of its host in links, if that is not `host`.
         home: The node that is connected to it; its activities run on that node's task queue.
         machine: Names the host of a provider that shares it with others. Their capacity exists only once.
         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
@@ -133,6 +134,7 @@ class ProviderInfo(Value):
     type: ProviderType
     origin: ProviderOrigin = "internal"
     host: str = "localhost"
+    public_host: str = ""
     port: int = 0
     home: str = ""
     machine: str = ""
@@ -149,6 +151,11 @@ class ProviderInfo(Value):
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
+
+    @property
+    def link_host(self) -> str:
+        """The host at which users reach its published ports."""
+        return self.public_host or ("localhost" if self.origin == "internal" else self.host)
 
     @property
     def ledger_key(self) -> str:

@@ -4,12 +4,11 @@ Every change of it is sent to every node, so measurements are quantized and chan
 """
 
 from collections.abc import Sequence
-from functools import cache
-from importlib.metadata import version
 from itertools import islice
 
 import psutil
 
+from iarnet import __version__
 from iarnet.config.sections import is_loopback, parse_address
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
@@ -73,7 +72,7 @@ async def describe_node(
         datacenter=settings.agent.datacenter,
         mode="Master" if is_admin else "Slave",
         allow_remote_access=allow_remote_access,
-        version=_get_version(),
+        version=__version__,
         resources=Resources(
             cpu_millis=cores * 1000,
             memory_bytes=memory.total,
@@ -158,7 +157,9 @@ def _advertise_provider(
         name=info.name[:_MAX_TEXT_LENGTH],
         type=info.type,
         # To a peer, `localhost` would mean its own machine.
-        host=(node_host if node_host and is_loopback(info.host) else info.host)[:_MAX_TEXT_LENGTH],
+        host=(info.public_host or (node_host if node_host and is_loopback(info.host) else info.host))[
+            :_MAX_TEXT_LENGTH
+        ],
         port=info.port,
         machine=info.machine[:_MAX_TEXT_LENGTH],
         status=state.status,
@@ -190,8 +191,3 @@ def _strip_load(info: NodeInfo) -> NodeInfo:
         for each in info.providers
     )
     return info.model_copy(update={"load": NodeLoad(), "providers": providers})
-
-
-@cache
-def _get_version() -> str:
-    return version("iarnet")

@@ -38,6 +38,11 @@ class PublishedPort(NamedTuple):
         return hash((self.component, self.host, self.port))
 
     @property
+    def is_local(self) -> bool:
+        """Whether `host` is the name of the node's own machine."""
+        return self.host in ("localhost", self.provider and self.provider.public_host)
+
+    @property
     def address(self) -> str:
         """The `host:port` to connect to."""
         return join_host_port(self.host, self.port)
@@ -130,7 +135,7 @@ async def load_entry_providers(store: Store, app: str, services: Iterable[Servic
     return plan.entry_providers if plan else {}
 
 
-async def load_published_ports(store: Store, app: str, local_host: str = "localhost") -> list[PublishedPort]:
+async def load_published_ports(store: Store, app: str) -> list[PublishedPort]:
     """Return the host ports of an application's instances and of the gateways in front of them.
 
     Ports on lost providers are omitted if their component has others. See also `select_published_services`.
@@ -139,7 +144,7 @@ async def load_published_ports(store: Store, app: str, local_host: str = "localh
     states = await store.providers.list_states()
     entries = await load_entry_providers(store, app, services)
     services = select_published_services(services, instances, entries)
-    ports = _list_ports(instances, services, {state.info.id: state.info for state in states}, local_host)
+    ports = _list_ports(instances, services, {state.info.id: state.info for state in states})
     ports = [_mark_entry(port, instances, entries) for port in ports]
     lost = {state.info.id for state in states if state.status == "unreachable"}
     available = [port for port in ports if not (port.provider and port.provider.id in lost)]
@@ -186,13 +191,13 @@ async def _can_connect(host: str, port: int) -> bool:
 
 
 def _list_ports(
-    instances: Sequence[Instance], services: Iterable[Service], providers: Mapping[str, ProviderInfo], local_host: str
+    instances: Sequence[Instance], services: Iterable[Service], providers: Mapping[str, ProviderInfo]
 ) -> list[PublishedPort]:
     def locate(
         component: str, provider_id: str, scheme: str, host_ip: str | None, port: int, public_host: str = ""
     ) -> PublishedPort:
         provider = providers.get(provider_id)
-        host = provider.host if provider and provider.origin != "internal" else local_host
+        host = provider.link_host if provider else "localhost"
         return PublishedPort(component, provider, scheme, host_ip or public_host or host, host_ip, port)
 
     components = {instance.component for instance in instances}

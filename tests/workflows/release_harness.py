@@ -201,9 +201,7 @@ class ReleaseHarness:
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         planning = PlanningActivities(store, providers, ports, resolver, NODE, NODE, clock)
         watches, monitors = self.watch_activities(), self._monitors
-        records = DeploymentRecordActivities(
-            store, standalone_node_selector(NODE), "localhost", clock, _unexpected_domain_removal
-        )
+        records = DeploymentRecordActivities(store, standalone_node_selector(NODE), clock, _unexpected_domain_removal)
         instances = InstanceActivities(
             store, providers, UnavailableImageBuilder(), self.gateways, monitors.expect_events
         )

@@ -151,6 +151,7 @@ def _build_docker_options(settings: Settings, secrets: SecretStore) -> DockerOpt
         publish_address=settings.docker.publish_address,
         local_id=node_mode.get_local_provider_id(settings),
         gateway=settings.gateway.enabled,
+        public_host=settings.link_host,
         host_network=settings.docker.host_network,
         gateway_image=get_gateway_image(settings),
         allowlist=HostAllowlist(settings.builds.allowed_hosts),

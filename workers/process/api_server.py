@@ -64,6 +64,7 @@ async def run_api_server(settings: Settings, services: ApiContext, role: Process
         temporal = settings.temporal.model_copy(update=ports)
         services = replace(services, temporal_settings=temporal, has_tls=settings.tls.enabled)
         address = settings.api_address._replace(port=listener.getsockname()[1])
+        services = replace(services, public_url=settings.get_public_url(address.port))
         bound = settings.model_copy(update={"listen_addr": str(address), "temporal": temporal})
         stack.enter_context(publish_exposure(bound, can_be_member=role == "node"))
         app, ui_proxy = await asyncio.to_thread(_create_apps, services)

@@ -139,7 +139,7 @@ class NetworkingRequest:
         """
         entry = self.entry_providers.get(component.name, provider_id) if component.name in served else provider_id
         info = self.snapshot.states[entry].info
-        host = "localhost" if info.origin == "internal" else info.host
+        host = info.link_host
         if entry in self.public_hosts:
             host = self.public_hosts[entry] or info.host
         if host == PENDING_PUBLIC_HOST and entry != provider_id:

@@ -47,5 +47,5 @@ def _fetch_app_url(session: CliSession, app: str, component: str | None) -> str:
 def _fetch_sign_in_link(session: CliSession) -> str:
     client = session.client
     # A link with a wrong token or to a stopped node would fail only in the browser.
-    client.get("node")
-    return f"{client.address}/ui/" if client.session else format_sign_in_link(client.address, client.token)
+    url = client.fetch_public_url()
+    return f"{url}/ui/" if client.session else format_sign_in_link(url, client.token)

@@ -83,7 +83,7 @@ def _print_settings(session: CliSession, found: schemas.PushView) -> None:
     if found["enabled"]:
         lines = [f"{found['app']} is deployed when {found['ref'] or 'the default branch'} moves."]
     if found["webhook_path"]:
-        lines.append(f"  webhook URL: {session.client.address}{found['webhook_path']}")
+        lines.append(f"  webhook URL: {session.client.fetch_public_url()}{found['webhook_path']}")
     if found["secret"]:
         lines.append(f"  secret:      {found['secret']}")
     if found["poll_interval_s"]:

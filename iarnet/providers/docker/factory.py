@@ -38,6 +38,8 @@ class DockerOptions:
     """Provider ID of the local engine."""
     machine: str = ""
     """`ProviderInfo.machine` of the local engine."""
+    public_host: str = ""
+    """`ProviderInfo.public_host` of the local engine."""
     gateway: bool = False
     """Whether a gateway runs on this machine."""
     host_network: bool = True
@@ -75,7 +77,11 @@ class DockerProviderFactory:
     def create_local(self, info: ProviderInfo, url: str) -> DockerProvider:
         """Create the provider for the engine on this machine, without connecting to it."""
         labeled = info.model_copy(
-            update={"labels": dict(self._options.local_labels), "attributes": self._options.local_attributes}
+            update={
+                "labels": dict(self._options.local_labels),
+                "attributes": self._options.local_attributes,
+                "public_host": self._options.public_host if urlsplit(url).scheme == "unix" else "",
+            }
         )
         host_network = self._options.host_network
         connection = DockerEngineConnection(url, host_network=host_network)

@@ -99,7 +99,7 @@ class PlanningHarness:
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
         self.records = DeploymentRecordActivities(
-            store, standalone_node_selector(OWNER), "localhost", clock, unexpected_domain_removal
+            store, standalone_node_selector(OWNER), clock, unexpected_domain_removal
         )
         self.run = ActivityEnvironment().run
 
@@ -433,7 +433,6 @@ async def test_result_notes_gateway_bind_errors(harness: PlanningHarness) -> Non
     records = DeploymentRecordActivities(
         harness.store,
         standalone_node_selector(OWNER),
-        "localhost",
         clock,
         unexpected_domain_removal,
         GatewayWithBindError(),
