@@ -44,7 +44,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Repository:
 @pytest.fixture(scope="module")
 def local_analysis(node: NodeProcess, shop: Repository) -> dict[str, Any]:
     """The analysis that the CLI computes without a node."""
-    found: dict[str, Any] = node.ok("analyze", str(shop.path), "--json").json
+    found: dict[str, Any] = node.ok("analyze", str(shop.path), "--ref=HEAD", "--json").json
     assert len(found["components"]) > 3
     return found
 

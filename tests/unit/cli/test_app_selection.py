@@ -60,7 +60,8 @@ def test_options_override_the_directory(call):
         (["apps", "stop", "idle", "-a", "shop"], "only once"),
         (["env", "rm", "idle", "TOKEN"], "-a idle"),
         (["exec", "web", "reset-database", "-a", "idle"], "-a idle"),
-        (["environments", "rm", "shop"], "no additional environment"),
+        (["environments", "rm", "shop"], "Leave out shop"),
+        (["environments", "rm", "-a", "shop", "shop"], "no additional environment"),
     ],
 )
 def test_directory_never_decides_a_doubtful_command(call, words, message):

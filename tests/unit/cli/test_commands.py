@@ -103,7 +103,7 @@ def test_exec_passes_arguments_and_exit_code(call, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "args", [["deploy"], ["frobnicate"], ["status", "shop", "--frob"], ["logs", "shop", "--tail", "x"]]
+    "args", [["rollback"], ["frobnicate"], ["status", "shop", "--frob"], ["logs", "shop", "--tail", "x"]]
 )
 def test_usage_error_exits_with_2(call, args):
     assert call(*args).exit_code == 2

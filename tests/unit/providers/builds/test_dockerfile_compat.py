@@ -32,9 +32,6 @@ def adapted_text(source: str, preamble: DockerfileStagePreamble | None = None, *
 
 @pytest.mark.parametrize("source", ["", "# nothing\n", "RUN x\n", 'FROM a\nRUN ["x\n\x00'])
 def test_rejects_invalid_dockerfile(source: str) -> None:
-    if source.startswith("FROM"):
-        assert adapted_text(source)
-        return
     with pytest.raises(BuildFailed) as error:
         adapted_text(source)
     assert error.value.where.startswith("Dockerfile")
