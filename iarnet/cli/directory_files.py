@@ -156,5 +156,10 @@ def _run_git(*words: str, env: Mapping[str, str]) -> str:
     # On Windows, `which` also finds a program in the working directory, under a relative path.
     if not (git := shutil.which("git")) or not os.path.isabs(git):
         return ""
-    done = subprocess.run([git, *words], env=env, cwd=Path(git).parent, capture_output=True, check=False)
+    try:
+        done = subprocess.run(
+            [git, *words], env=env, cwd=Path(git).parent, capture_output=True, timeout=60, check=False
+        )
+    except subprocess.TimeoutExpired:
+        raise InvalidInput("Git did not finish within a minute.", where=git, hint="Check `git status`.") from None
     return os.fsdecode(done.stdout)

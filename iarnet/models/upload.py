@@ -40,6 +40,6 @@ class Upload(Value):
 class UploadLimits(Value):
     """The most that one upload may hold, and the storage for all uploads of a project."""
 
-    max_bytes: int = 100 * MIB
+    max_bytes: int = Field(default=100 * MIB, examples=[100 * MIB])
     max_files: int = MAX_UPLOAD_FILES
     max_project_bytes: int = 2 * GIB

@@ -22268,6 +22268,7 @@ export interface components {
             /**
              * Max Bytes
              * @default 104857600
+             * @example 104857600
              */
             max_bytes: number;
             /**

@@ -34,7 +34,7 @@ export const en = {
   hint: {
     url: "An HTTPS or SSH URL of any Git server, such as GitHub, GitLab or Bitbucket.",
     image: "Its port is detected when it first starts.",
-    compose: "Each service needs an image. To build one or to mount files, run iarnet deploy in their directory.",
+    compose: "Each service needs an image. To build one or to mount files, deploy their directory with the CLI.",
     name: "Filled in from the URL.",
     branch: "Listed once the URL is entered.",
     subdir: "Optional. Limits the application to one directory of the repository.",

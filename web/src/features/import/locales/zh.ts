@@ -35,7 +35,7 @@ export const zh: Translation<typeof en> = {
   hint: {
     url: "支持 GitHub、GitLab、Bitbucket 等任意 Git 服务的 HTTPS 或 SSH 地址。",
     image: "端口会在首次启动时自动检测。",
-    compose: "每个服务都需要指定镜像。如需构建镜像或挂载文件，请在其目录中运行 iarnet deploy。",
+    compose: "每个服务都需要指定镜像。如需构建镜像或挂载文件，请使用命令行部署其所在目录。",
     name: "根据 URL 自动填写。",
     branch: "输入 URL 后自动列出。",
     subdir: "可选，仅导入仓库中的某个目录。",
