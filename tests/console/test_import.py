@@ -190,4 +190,5 @@ def test_image_and_pasted_compose_file_run(page: Page, node: NodeProcess) -> Non
         press(page, "Review plan")
         deploy(page, node, app)
         assert httpx.get(node.address(app), trust_env=False).headers["server"].startswith("nginx")
+        page.goto("/ui/import")  # the application's own page would report its deletion
         node.ok("apps", "rm", app, "--yes")

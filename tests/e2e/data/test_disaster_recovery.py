@@ -236,7 +236,7 @@ def test_uploaded_code_is_restored_into_the_store(old: NodeProcess, new: NodePro
     old.ok("apps", "rm", "sent", "--yes", "--delete-data")
 
     new.ok("backups", "ls", "--refresh")
-    new.ok("backups", "restore", backup["id"], "--yes")
+    new.ok("backups", "restore", backup, "--yes")
     shutil.rmtree(next(new.data.glob("workspaces/**/sent.git")))
     new.ok("deploy", "sent", "--force-recreate")
     assert run_script(new, "sent", "cat /data/note") == "kept"
