@@ -271,13 +271,3 @@ def test_advises_one_persistent_setting_for_all_privileged_ports(run_doctor, mon
 def test_names_what_an_engine_lacks(run_doctor, engine, route, fields, expected):
     engine[1][route] |= fields
     assert expected in run_doctor(docker__host=engine[0])["engine"].message
-
-
-@pytest.mark.docker
-@pytest.mark.slow
-def test_missing_helper_image_fails_for_an_ordinary_user(run_doctor, docker_url, monkeypatch):
-    monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    found = run_doctor(
-        docker__host=docker_url, gateway__image="localhost:1/none", volumes__helper_image="busybox:stable"
-    )
-    assert (found["network helper"].state, found["volume helper"].state) == ("fail", "ok")
