@@ -66,6 +66,8 @@ def _check_port(machine: DoctorCheckContext, port: _Port) -> DoctorCheckResult:
 
 def _report_own_listener(machine: DoctorCheckContext, port: _Port, error: OSError) -> DoctorCheckResult | None:
     """Return a passing result if this node holds the port, or its gateway, which outlives the node."""
+    if error.errno == errno.EACCES and _may_node_bind(machine, port.number):
+        return DoctorCheckResult(name=port.name, state="ok", message=f"the running node may bind port {port.number}")
     if error.errno != errno.EADDRINUSE:
         return None
     of_gateway = port.key.startswith("gateway.")
@@ -74,6 +76,16 @@ def _report_own_listener(machine: DoctorCheckContext, port: _Port, error: OSErro
         by = "the gateway" if of_gateway else "the running node"
         return DoctorCheckResult(name=port.name, state="ok", message=f"{port.host}:{port.number} is in use by {by}")
     return None
+
+
+def _may_node_bind(machine: DoctorCheckContext, port: int) -> bool:
+    """Check the running node, because a system service has a capability that this process lacks."""
+    from iarnet.providers.docker.engine_info import lowest_bindable_port
+    from workers.process.data_directory import find_lock_holder
+
+    with suppress(OSError):
+        return lowest_bindable_port(find_lock_holder(machine.settings.data_dir)) <= port if machine.running else False
+    return False
 
 
 def _report_bind_error(machine: DoctorCheckContext, port: _Port, error: OSError) -> DoctorCheckResult:

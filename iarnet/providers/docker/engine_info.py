@@ -91,13 +91,14 @@ def _detected_fields(
     return {"architecture": parse_architecture(info), "capabilities": capabilities}
 
 
-def lowest_bindable_port() -> int:
-    """Return the lowest port that a child of this process can bind. Reads `/proc` (proc(5), capabilities(7)).
+def lowest_bindable_port(pid: int | None = None) -> int:
+    """Return the lowest port that a child of this process, or of `pid`, can bind. See capabilities(7).
 
     A child of root inherits the bounding capability set; a child of another user inherits the ambient set.
     """
     capability_set = "CapBnd" if os.geteuid() == 0 else "CapAmb"
-    match = re.search(rf"^{capability_set}:\s*([0-9a-f]+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
+    status = Path(f"/proc/{pid or 'self'}/status").read_text()
+    match = re.search(rf"^{capability_set}:\s*([0-9a-f]+)$", status, re.MULTILINE)
     if match and int(match[1], 16) >> _BIND_SERVICE & 1:
         return 1
     return int(_UNPRIVILEGED.read_text())

@@ -100,6 +100,9 @@ def _find_exposed_path(options: ProcessOptions) -> Path | None:
 
 def _run_as_task(argv: list[str]) -> str:
     """Run a program as a task's user, and return why it failed, or "" if it succeeded."""
+    # Like the supervisor, drop the capability of the node's systemd unit. bubblewrap refuses to run with it.
+    if setpriv := shutil.which("setpriv"):
+        argv = [setpriv, "--ambient-caps=-all", *argv]
     uid = TASK_UIDS[0] if os.geteuid() == 0 else None
     try:
         result = subprocess.run(
