@@ -40,7 +40,10 @@ async def ensure_certificate_watch(client: Client, host: str, *, changed: bool =
 
 
 class CertificateActivities:
-    """Activities that manage TLS certificates. `issuers` maps a certificate kind to its issuer."""
+    """Activities that manage TLS certificates. `issuers` maps a certificate kind to its issuer.
+
+    `local_gateway` is the only one that the console's domain needs, so a lost provider does not block its renewal.
+    """
 
     def __init__(
         self,
@@ -49,7 +52,9 @@ class CertificateActivities:
         gateway: Gateway,
         issuers: Mapping[str, CertificateIssuer],
         clock: Clock,
+        local_gateway: Gateway | None = None,
     ) -> None:
+        self._local_gateway = local_gateway or gateway
         self._store = store
         self._secrets = secrets
         self._gateway = gateway
@@ -100,7 +105,7 @@ class CertificateActivities:
                 domain, "certificate.issued", f"certificate for {domain.host} issued{_describe_issuance(pair)}"
             )
             try:
-                await self._gateway.refresh(app)
+                await self._refresh(app)
             except GatewayRefused as error:
                 # Not recorded on the domain, where it would go stale: the gateway reports its own bind errors.
                 activity.logger.warning(
@@ -140,7 +145,10 @@ class CertificateActivities:
 
     async def _serve_challenge(self, app: str, challenge: AcmeChallenge) -> None:
         await self._store.domains.put_challenge(challenge)
-        await self._gateway.refresh(app)
+        await self._refresh(app)
+
+    async def _refresh(self, app: str) -> None:
+        await (self._gateway if app else self._local_gateway).refresh(app)
 
     async def _save(self, pair: IssuedCertificate) -> None:
         await self._secrets.put(pair.certificate.key, pair.key)
@@ -155,6 +163,9 @@ class CertificateActivities:
                 await self._secrets.delete(name)
 
     async def _add_event(self, domain: Domain, kind: str, message: str) -> None:
+        if not domain.app:
+            activity.logger.info(message)
+            return
         await self._store.events.add(
             AppEvent(time=self._clock(), app=domain.app, component=domain.component, kind=kind, message=message)
         )

@@ -1,6 +1,8 @@
 """Activities that record the start and the result of a change in the store."""
 
+import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 
 from temporalio import activity
 
@@ -8,6 +10,7 @@ from activities.node_selection import NodeSelector
 from activities.rollouts import settle_rollout
 from iarnet.analysis.service.base import is_analysis_current
 from iarnet.analysis.service.cache import find_analysis
+from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.environments.preview_databases import needs_databases
 from iarnet.apps.prepare.revisions import revert_overrides
 from iarnet.data.resources.hints import adapt_failure
@@ -15,6 +18,7 @@ from iarnet.errors import (
     ConfirmationRequired,
     GatewayError,
     NotFound,
+    ProviderUnavailable,
     QuotaExceeded,
     ResetRefused,
     RolloutRefused,
@@ -24,7 +28,9 @@ from iarnet.errors import (
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment, StartedDeployment
+from iarnet.models.domains import BaseDomain
 from iarnet.models.instance import Instance
+from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult
 from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.planning.override_merge import get_requested_variables
@@ -41,6 +47,7 @@ from iarnet.traffic.published_ports import (
     load_published_ports,
 )
 
+_CERTIFICATE_WAIT_S = 10.0
 _REFUSAL_CODES = (QuotaExceeded.__name__, RolloutRefused.__name__)
 
 
@@ -60,7 +67,9 @@ class DeploymentRecordActivities:
         clock: Clock,
         on_domain_removed: Callable[[str], Awaitable[None]],
         gateway: Gateway | None = None,
+        base_domain: BaseDomain | None = None,
     ) -> None:
+        self._default_domains = DefaultDomains(store, on_domain_removed, base_domain)
         self._store = store
         self._select_node = node_selector
         self._port_checker = PublishedPortChecker()
@@ -132,10 +141,15 @@ class DeploymentRecordActivities:
         is_deleted = finish.kind == "delete" and finish.status == "succeeded"
         domains = await self._store.domains.list(deployment.app)
         running = await self._store.instances.list(app=deployment.app)
+        if (finish.kind, finish.status) == ("deploy", "succeeded") and any(each.url for each in domains):
+            await self._wait_for_certificates(deployment.app)
         rollout = ""
         if app_exists := not is_deleted and await self._app_exists(deployment.app):
             await self._update_app(finish, running)
             rollout = await settle_rollout(self._store, self._gateway, finish, self._clock)
+            if any(each.is_default for each in domains) and await self._default_domains.settle(deployment.app):
+                with suppress(GatewayError, ProviderUnavailable):  # it catches up when it returns
+                    await self._gateway.refresh(deployment.app)
         await self._store.deployments.finish(deployment.id, finish.status, finish.progress, finish.failure)
         fault_injection.crash_if_fault_armed("deployment.finished")
         if app_exists:
@@ -151,17 +165,43 @@ class DeploymentRecordActivities:
             deployment, f"change.{finish.status}", f"deployment {deployment.id} {finish.status}{detail}"
         )
         published, address_notes = await self._select_addresses(deployment.app)
+        urls, domain_notes = await self._select_urls(deployment.app) if domains and published else ({}, [])
         return ChangeResult(
             app=deployment.app,
             deployment_id=deployment.id,
             revision=finish.progress.revision,
             status=finish.status,
-            addresses={component: port.url for component, port in published.items()},
+            addresses={component: urls.get(component, port.url) for component, port in published.items()},
             on_all_interfaces=tuple(port.url for port in published.values() if port.host_ip is None),
             duration_s=finish.duration_s,
-            notes=(*finish.notes, *address_notes, *await self._bind_error_notes(deployment.app)),
+            notes=(*finish.notes, *address_notes, *domain_notes, *await self._bind_error_notes(deployment.app)),
             rollout=rollout,
         )
+
+    async def _wait_for_certificates(self, app: str) -> None:
+        """Give new default domains a moment, so that the result can name them."""
+        domains, deadline = self._store.domains, asyncio.get_running_loop().time() + _CERTIFICATE_WAIT_S
+        while asyncio.get_running_loop().time() < deadline:
+            hosts = [each.host for each in await domains.list(app) if each.url and not each.problem]
+            if all([await domains.get_certificate(host) for host in hosts]):
+                return
+            await asyncio.sleep(0.25)
+
+    async def _select_urls(self, app: str) -> tuple[dict[str, str], list[str]]:
+        """Return the URL of each component under the base domain, and warnings about those that do not work."""
+        urls, notes = {}, []
+        for domain in (each for each in await self._store.domains.list(app) if each.url):
+            problem = domain.problem or "Its certificate is still being issued."
+            if await self._store.domains.get_certificate(domain.host):
+                try:
+                    problem = " ".join((await self._gateway.ingress_bind_errors()).values())
+                except GatewayError as error:
+                    problem = error.message
+            if problem:
+                notes.append(f"{WARNING_PREFIX}{domain.url} is not ready. {problem} See `iarnet domains ls`.")
+            else:
+                urls[domain.component] = domain.url
+        return urls, notes
 
     async def _app_exists(self, name: str) -> bool:
         """Check whether the application exists. One created by an import is deleted if the import fails."""

@@ -12,7 +12,7 @@ from activities.app_project import get_app_project
 from activities.heartbeat import auto_heartbeat
 from activities.newer_instances import check_volume_locations
 from activities.options import build_task_queue, node_task_queue
-from iarnet.apps.environments.preview_domains import PreviewDomains
+from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.image_pins import (
     describe_image_updates,
@@ -44,14 +44,16 @@ from iarnet.errors import (
 )
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
+from iarnet.models.domains import Domain
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
-from iarnet.models.plan import IrreversibleEffect, Operation, Plan
+from iarnet.models.plan import WARNING_PREFIX, IrreversibleEffect, Operation, Plan
 from iarnet.models.pool import build_unknown_pool_error
-from iarnet.models.provider import ProviderState
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.retention import RetentionPolicy
+from iarnet.models.traffic import is_served_natively
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
 from iarnet.planning.completed_jobs import (
     describe_skipped_jobs,
@@ -120,13 +122,13 @@ class PlanningActivities:
         images: ImageCatalog | None = None,
         contexts: PlacementContexts | None = None,
         *,
-        preview_domains: PreviewDomains | None = None,
+        default_domains: DefaultDomains | None = None,
         retention: RetentionPolicy | None = None,
         settings: SettingsPlanner | None = None,
     ) -> None:
         self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
-        self._preview_domains = preview_domains
+        self._default_domains = default_domains
         self._contexts = contexts or PlacementContexts(store, node)
         self._images = images
         self._clock = clock
@@ -299,8 +301,6 @@ class PlanningActivities:
         revision = target.revision
         request = prepare.request
         placement, scope = placed.placement, placed.scope
-        domains = None if prepare.dry_run else self._preview_domains
-        domain_notes = await domains.apply(revision) if domains else ()
         network = await self._plan_network(prepare, revision, placement, snapshot, scope)
         desired = [
             DesiredInstance(spec, provider_id, target.builds.get(spec.component))
@@ -385,7 +385,6 @@ class PlanningActivities:
                 *describe_image_updates(snapshot.previous, revision),
                 *placed.notes,
                 *network.notes,
-                *domain_notes,
                 *rollout_notes,
                 *runtime_detected_value_notes(request.observed),
                 *rollback_override_notes(revision.number, target.deferred_overrides),
@@ -500,12 +499,41 @@ class PlanningActivities:
         snapshot: AppStateSnapshot,
         scope: set[str] | None,
     ) -> NetworkPlan:
-        # A preview has just received its domains.
-        domains = await self._store.domains.list(revision.app) if snapshot.is_preview else snapshot.domains
+        """Plan the networking, and store the new default domains that it can serve."""
+        plan = partial(self._plan_with_domains, prepare, revision, placement, snapshot, scope)
+        defaults = await self._default_domains.plan(revision) if self._default_domains else []
+        network = await plan(defaults)
+        notes = [f"{each.component} has the domain {each.host}" for each in defaults if not each.url]
+        if snapshot.is_preview and not (defaults or snapshot.domains):
+            notes = [f"{WARNING_PREFIX}the preview has no domain, because no component publishes an HTTP port"]
+        if unserved := [each for each in defaults if each.url and not network.is_served_here(each.component)]:
+            defaults = [each for each in defaults if each not in unserved]
+            network = await plan(defaults)
+            notes += [
+                f"{d.component} is not served at {d.host}: this node's gateway does not reach it" for d in unserved
+            ]
+        if self._default_domains and defaults and not prepare.dry_run:
+            await self._default_domains.add(revision.app, defaults)
+        return replace(network, notes=(*network.notes, *notes))
+
+    async def _plan_with_domains(
+        self,
+        prepare: PrepareChangeInput,
+        revision: Revision,
+        placement: Placement,
+        snapshot: AppStateSnapshot,
+        scope: set[str] | None,
+        defaults: Sequence[Domain],
+    ) -> NetworkPlan:
+        added = [each for each in snapshot.domains if not each.is_default]
+        domains = [*added, *defaults]
         own = (s.info.id for s in self._candidate_providers(snapshot) if s.info.origin == "internal")
         used = [snapshot.states[id].info.capabilities for id in placement.provider_ids]
         https_port = _INGRESS_HTTPS_PORT if len(used) == 1 and used[0].native_services else self._https_port
         clients = await list_client_providers(self._store, revision.app, snapshot.firewall_rules)
+        # The base domain points to this node. But a domain that an Ingress serves must stay in its cluster.
+        if any(each.url for each in defaults) and not (added and is_served_natively(snapshot.services)):
+            clients |= {LOCAL_PROVIDER_ID}
         clients &= snapshot.active & {state.info.id for state in self._candidate_providers(snapshot)}
         return await self._networking.plan(
             NetworkingRequest(

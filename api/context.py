@@ -76,6 +76,7 @@ class ApiContext:
         temporal_ui_socket: The socket of the embedded server's web UI.
         has_tls: The setting `tls.enabled`.
         public_url: The URL of the API for other machines, if it is known.
+        load_console_host: With a base domain, returns the console's host, or "" while it has no certificate.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
         shared_git_directory: The setting `git.shared_directory`.
         network_pool: The setting `docker.network_pool`.
@@ -127,6 +128,7 @@ class ApiContext:
     task_queue: str = "iarnet"
     check_temporal_database: Callable[[], None] | None = None
     public_url: str = ""
+    load_console_host: Callable[[], Awaitable[str]] | None = None
     allowed_hosts: tuple[str, ...] = ()
     shared_git_directory: Path | None = None
     upload_limits: UploadLimits = field(default_factory=UploadLimits)

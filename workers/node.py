@@ -29,6 +29,7 @@ from workers.adapters.local import open_local_adapters
 from workers.adapters.node import NodeAdapters, open_node_adapters
 from workers.adapters.services import open_service_registry
 from workers.process import data_directory, node_mode, roles
+from workers.process.api_certificates import generate_certificate
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
 from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 from workers.process.grpc_server import GrpcServers, LateApiContext, run_in_background
@@ -111,6 +112,8 @@ async def run_node(
     """
     async with AsyncExitStack() as stack:
         local = await open_local_adapters(stack, settings, role, environment, utc_now)
+        if settings.is_self_signed:
+            await asyncio.to_thread(generate_certificate, settings, utc_now())
         node = await open_node_adapters(stack, local, await _connect_temporal(stack, settings))
         domains = [wire(node) for wire in _WIRING_FUNCTIONS]
         await enter_stage(stack, node.runner, domains, "process")

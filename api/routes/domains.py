@@ -50,7 +50,7 @@ async def list_domains(context: ContextDep, apps: ListedAppsDep, app: AppFilterQ
     domains = context.store.domains
     certificates = {c.host: c for c in await domains.list_certificates()}
     builder = await _create_view_builder(context)
-    listed = (each for each in await domains.list(app) if is_visible(each.app, apps))
+    listed = (each for each in await domains.list(app, with_console=True) if is_visible(each.app, apps))
     return DomainList(domains=[builder.build(each, certificates.get(each.host)) for each in listed])
 
 
@@ -77,6 +77,9 @@ async def add_domain(
         raise Forbidden(message, where="host", hint="Add each host separately, or ask an administrator of the node.")
     # The store refuses the hosts of other applications, without naming those of other projects.
     taken = {d.host: d for d in await context.store.domains.list(body.app)}
+    if body.host in taken and taken[body.host].is_default:
+        stored = await context.store.domains.get_certificate(body.host)
+        return await _save_domain(context, body, body.host, taken[body.host], stored)
     if body.host in taken:
         hint = f"Remove it first with `iarnet domains rm {body.host}`."
         target = f"{taken[body.host].app}/{taken[body.host].component}"
@@ -96,6 +99,7 @@ async def update_domain(
 ) -> DomainView:
     """Change a domain's target or certificate. An uploaded certificate is kept until it is replaced."""
     before = await context.store.domains.get(host)
+    _reject_console_domain(before)
     if before.app != body.app:
         raise InvalidInput(
             f"Domain {host} belongs to application {before.app!r}.",
@@ -117,9 +121,19 @@ async def remove_domain(host: DomainPathParam, context: ContextDep, write_lock: 
     """Stop serving a domain and delete its certificate."""
     domains = context.store.domains
     domain, certificate = await domains.get(host), await domains.get_certificate(host)
+    _reject_console_domain(domain)
+    if domain.is_default:
+        hint = f"Stop publishing it with `iarnet deploy {domain.app} --set {domain.component}.publish=false`."
+        raise InvalidInput(f"{host} is the default domain of {domain.component}.", where=host, hint=hint)
     undo = partial(_store_domain, context, domain, certificate, None)
     await apply_to_gateway(context, domain.app, partial(domains.delete, host), undo)
     await _signal_certificate_watch(context, domain)
+
+
+def _reject_console_domain(domain: Domain) -> None:
+    if not domain.app:
+        hint = "Change base_domain in the node's configuration."
+        raise InvalidInput(f"{domain.host} is the console's domain.", where=domain.host, hint=hint)
 
 
 async def _save_domain(

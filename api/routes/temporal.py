@@ -63,6 +63,8 @@ async def create_link(
         raise NotFound("The node's Temporal server has no web UI.", where="temporal.ui_upstream", hint=hint)
     scheme = "https" if context.has_tls else "http"
     origin = settings.ui_url or f"{scheme}://{_derive_address(request, context, settings.ui_port, 'ui_url')}"
+    if not settings.ui_url and context.load_console_host and (host := await context.load_console_host()):
+        origin = f"https://{host}:{settings.ui_port}"
     run = (body.workflow_id, body.run_id, "timeline") if body.workflow_id and body.run_id else (body.workflow_id,)
     path = "/".join(quote(part, safe="") for part in ("namespaces", context.namespace, "workflows", *run) if part)
     key, expires_at = await context.identity.verifier.issue_temporal_key(principal, context.token, _LINK_LIFETIME)

@@ -6,7 +6,7 @@ connections. The node therefore accepts them itself, and relays their bytes to t
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing, suppress
 from contextvars import ContextVar
 from urllib.parse import unquote
@@ -18,6 +18,8 @@ from iarnet.runtime.connection_limits import Connection, ConnectionLimiter, Conn
 LIMITS = ConnectionLimits(connections=256, timeout_s=None)
 """Each connection takes three descriptors. gRPC's own timeouts end handshakes and idle connections."""
 
+KeyPair = tuple[bytes, bytes]
+
 _LOOPBACK = "127.0.0.1"
 _CHUNK_BYTES = 64 * 1024
 _BACKLOG = 2048
@@ -26,7 +28,12 @@ _RELAY: "ContextVar[_Relay | None]" = ContextVar("grpc_relay", default=None)
 
 @asynccontextmanager
 async def serve_grpc(
-    server: grpc.aio.Server, listener: socket.socket, key_pair: tuple[bytes, bytes] | None, *, grace_s: float | None
+    server: grpc.aio.Server,
+    listener: socket.socket,
+    key_pair: KeyPair | None,
+    *,
+    grace_s: float | None,
+    get_named_pair: Callable[[], KeyPair | None] = lambda: None,
 ) -> AsyncIterator[None]:
     """Run a server for the duration of the block.
 
@@ -35,9 +42,10 @@ async def serve_grpc(
         listener: The listening socket, which is taken over.
         key_pair: The private key and the certificate chain, or None for plaintext.
         grace_s: How long the running calls may take at the end.
+        get_named_pair: Returns a second pair, which may change, for the clients that ask for its host.
     """
     if key_pair:
-        relay = _Relay(server.add_secure_port(f"{_LOOPBACK}:0", grpc.ssl_server_credentials([key_pair])))
+        relay = _Relay(server.add_secure_port(f"{_LOOPBACK}:0", _create_credentials(key_pair, get_named_pair)))
     else:
         relay = _Relay(server.add_insecure_port(f"{_LOOPBACK}:0"))
     try:
@@ -65,6 +73,17 @@ def mark_call_authenticated(context: grpc.aio.ServicerContext) -> None:
     """Exempt a call's connection from the limits for anonymous ones."""
     if (relay := _RELAY.get()) and (client := relay.clients.get(context.peer())):
         relay.limiter.release(client)
+
+
+def _create_credentials(default: KeyPair, get_named_pair: Callable[[], KeyPair | None]) -> grpc.ServerCredentials:
+    loaded: KeyPair | None = None
+
+    def fetch_if_changed() -> grpc.ServerCertificateConfiguration | None:
+        nonlocal loaded
+        previous, loaded = loaded, get_named_pair()
+        return grpc.ssl_server_certificate_configuration([default, loaded]) if loaded and loaded != previous else None
+
+    return grpc.dynamic_ssl_server_credentials(grpc.ssl_server_certificate_configuration([default]), fetch_if_changed)
 
 
 class _Relay:

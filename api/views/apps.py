@@ -135,6 +135,7 @@ class AppRecords:
     hosts: dict[str, str]
     entry_providers: dict[str, str] = field(default_factory=dict)
     waiting: tuple[WaitingComponent, ...] = ()
+    urls: dict[str, str] = field(default_factory=dict)
 
 
 async def load_app_view(context: ApiContext, name: str) -> AppView:
@@ -194,6 +195,7 @@ def _build_records(details: AppDetails, hosts: dict[str, str], active_providers:
         entry_providers=details.entry_providers,
         hosts=hosts,
         waiting=tuple(waiting),
+        urls=details.urls,
     )
 
 
@@ -285,7 +287,10 @@ def _build_component_view(records: AppRecords, component: Component) -> Componen
     progress = _progress(records.deployment, component.name)
     revision = records.revision
     published = [a for i in own for a in _direct_addresses(i, component, records.hosts)]
-    published += _gateway_addresses(records, own)
+    served = _gateway_addresses(records, own)
+    if served and (url := records.urls.get(component.name)):
+        published.append(_PublishedUrl(url, on_all_interfaces=False))
+    published += served
     waiting = next((each.description for each in records.waiting if each.component == component.name), "")
     return ComponentView(
         **component.model_dump(include={"name", "kind", "language", "framework", "replicas"}),

@@ -18,11 +18,12 @@ class DomainView(Value):
     """Status of a domain.
 
     `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
-    reports an upcoming failure, such as an expiring certificate.
+    reports an upcoming failure, such as an expiring certificate. The node manages a domain that `is_default`, and
+    the console's, which has no `app`.
     """
 
     host: str = Field(examples=["shop.localhost"])
-    app: AppName
+    app: AppName | Literal[""]
     component: ComponentName
     port: int
     url: str = Field(examples=["https://shop.localhost"])
@@ -30,6 +31,7 @@ class DomainView(Value):
     allow_http: bool
     redirect_to: str | None
     state: Literal["ready", "waiting", "failed"]
+    is_default: bool = False
     problem: str = ""
     warning: str = ""
     issuer: str = ""
@@ -69,7 +71,7 @@ class DomainViewBuilder:
         used = certificate is not None and domain.host not in self._domain_errors
         state = "failed" if problem else "ready" if used or not tls else "waiting"
         return DomainView(
-            **domain.model_dump(exclude={"problem"}),
+            **domain.model_dump(exclude={"problem", "url"}),
             url=self._url(domain, tls=tls),
             state=state,
             problem=problem,

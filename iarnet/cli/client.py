@@ -61,8 +61,7 @@ class ApiClient(Routes):
 
     def fetch_public_url(self) -> str:
         """Return the node's URL for a link that another machine may follow."""
-        public = self.get("node")["public_url"]
-        return public if public and self.is_local else self.address
+        return self.get("node")["public_url"] or self.address
 
     def download(self, *path: str, **query: Any) -> bytes:
         """Send a GET request and return the body as it is."""

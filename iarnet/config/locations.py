@@ -6,6 +6,7 @@ from hashlib import sha256
 from pathlib import Path
 
 ADDRESS_FILE_NAME, TOKEN_FILE_NAME = "address", "token"
+CERTIFICATE_FILE_NAME, KEY_FILE_NAME = "self-signed.crt", "self-signed.key"
 CONFIG_FILE_NAME = "config.yaml"
 
 

@@ -9,6 +9,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from iarnet.config.quantities import Millis, SizeBytes
 from iarnet.models.base import Value
+from iarnet.models.domains import PARENT_DOMAIN_PATTERN
 from iarnet.models.firewall import Cidr
 from iarnet.models.registry import validate_registry_prefix
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
@@ -113,6 +114,13 @@ def _validate_database_url(text: str) -> str:
     return text
 
 
+def _validate_base_domain(text: str) -> str:
+    name = text.lower().removesuffix(".")
+    if text and not (len(name) <= 120 and re.fullmatch(PARENT_DOMAIN_PATTERN, name)):
+        raise ValueError("must be a domain name, such as apps.example.org")
+    return name
+
+
 def _validate_public_host(text: str) -> str:
     try:
         is_valid = not ipaddress.ip_address(text).is_unspecified
@@ -136,6 +144,7 @@ def _expand_user(path: Path) -> Path:
 ListenAddress = Annotated[str, AfterValidator(_validate_address)]
 ListenAddressOrNone = Annotated[str, AfterValidator(_validate_address_or_none)]
 PeerAddress = Annotated[str, AfterValidator(_validate_peer)]
+BaseDomainName = Annotated[str, AfterValidator(_validate_base_domain)]
 PublicHost = Annotated[str, AfterValidator(_validate_public_host)]
 DatabaseUrl = Annotated[str, AfterValidator(_validate_database_url)]
 FilePath = Annotated[Path, AfterValidator(_expand_user)]
@@ -201,14 +210,16 @@ class LoggingSettings(Value):
 class TlsSettings(Value):
     """TLS for the HTTP API."""
 
-    enabled: bool = Field(default=False, description="serve the API over TLS")
+    enabled: bool = Field(
+        default=False, description="serve the API over TLS; without files, with a self-signed certificate"
+    )
     cert_file: FilePath | None = Field(default=None, description="certificate chain (PEM)")
     key_file: FilePath | None = Field(default=None, description="private key (PEM)")
 
     @model_validator(mode="after")
     def _require_files(self) -> Self:
-        if self.enabled and not (self.cert_file and self.key_file):
-            raise ValueError("requires cert_file and key_file when enabled")
+        if self.enabled and bool(self.cert_file) != bool(self.key_file):
+            raise ValueError("requires both cert_file and key_file")
         return self
 
 
@@ -398,6 +409,10 @@ class GatewaySettings(Value):
     )
     acme: AcmeSettings = AcmeSettings()
 
+    def is_internal_name(self, name: str) -> bool:
+        """Return whether the internal CA may issue certificates for a domain."""
+        return any(f".{name}".endswith(f".{each.lower().strip('.')}") for each in self.internal_ca_names)
+
     @property
     def reserved_ports(self) -> tuple[int, ...]:
         """The configured TCP ports. The gateway opens them only when they are needed, so they may look free."""
@@ -437,6 +452,12 @@ class GrpcTlsSettings(TlsSettings):
     enabled: bool = Field(
         default=False, description="use a separate certificate for gRPC; otherwise the `tls` section applies"
     )
+
+    @model_validator(mode="after")
+    def _require_own_files(self) -> Self:
+        if self.enabled and not self.cert_file:
+            raise ValueError("requires cert_file and key_file when enabled")
+        return self
 
 
 class GrpcSettings(Value):

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal, get_args, get_origin
 
-from pydantic import BaseModel, Field, SecretStr, ValidationError
+from pydantic import BaseModel, Field, SecretStr, ValidationError, ValidationInfo, field_validator
 from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
@@ -24,7 +24,14 @@ from iarnet.config.devices import DeviceList
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
 from iarnet.config.kubernetes import KubernetesSettings
-from iarnet.config.locations import ADDRESS_FILE_NAME, TOKEN_FILE_NAME, find_config_file, get_default_data_dir
+from iarnet.config.locations import (
+    ADDRESS_FILE_NAME,
+    CERTIFICATE_FILE_NAME,
+    KEY_FILE_NAME,
+    TOKEN_FILE_NAME,
+    find_config_file,
+    get_default_data_dir,
+)
 from iarnet.config.logs import AppLogSettings
 from iarnet.config.network import NetworkSettings
 from iarnet.config.quantities import Millis
@@ -34,6 +41,7 @@ from iarnet.config.retention import RetentionSettings
 from iarnet.config.scheduler import SchedulerSettings
 from iarnet.config.sections import (
     AnalysisSettings,
+    BaseDomainName,
     BuildSettings,
     DatabaseUrl,
     DockerSettings,
@@ -63,6 +71,7 @@ from iarnet.config.sources import (
     ConfigOrigin,
     ConfigValue,
     mask_secrets,
+    nest_config_layer,
     parse_config_file_layer,
     read_config_text,
     read_env_config_layer,
@@ -73,6 +82,7 @@ from iarnet.config.telemetry import TelemetrySettings
 from iarnet.config.volumes import VolumeSettings
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
+from iarnet.models.domains import BaseDomain
 from iarnet.models.egress import EgressSettings
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
@@ -105,6 +115,9 @@ class Settings(Value):
     )
     public_host: PublicHost = Field(
         default="", description="name or IP address of this machine in links; empty uses the first of `allowed_hosts`"
+    )
+    base_domain: BaseDomainName = Field(
+        default="", description="domain under which the console and each published application get a name"
     )
     allowed_hosts: tuple[str, ...] = Field(
         default=(), description="additional host names that the API accepts in the `Host` header"
@@ -166,6 +179,32 @@ class Settings(Value):
     secrets: SecretsSettings = Field(
         default_factory=lambda data: SecretsSettings(key_file=data["data_dir"] / "secrets.key")
     )
+
+    @field_validator("tls")
+    @classmethod
+    def _default_to_self_signed(cls, tls: TlsSettings, info: ValidationInfo) -> TlsSettings:
+        if not tls.enabled or tls.cert_file or not (directory := info.data.get("data_dir")):
+            return tls
+        return TlsSettings(
+            enabled=True, cert_file=directory / CERTIFICATE_FILE_NAME, key_file=directory / KEY_FILE_NAME
+        )
+
+    @property
+    def is_self_signed(self) -> bool:
+        """Whether the node generates the certificate of its API."""
+        return self.tls.enabled and self.tls.cert_file == self.data_dir / CERTIFICATE_FILE_NAME
+
+    @property
+    def console_host(self) -> str:
+        """The console's name under the base domain, or "" without one."""
+        return self.base_domain and f"console.{self.base_domain}"
+
+    @property
+    def default_domains(self) -> BaseDomain | None:
+        """The base domain, if any, with the issuer of its certificates."""
+        name, gateway = self.base_domain, self.gateway
+        kind = "internal" if gateway.is_internal_name(name) else "acme"
+        return BaseDomain(name=name, certificate=kind, https_port=gateway.https_port) if name else None
 
     @property
     def api_address(self) -> SocketAddress:
@@ -298,12 +337,20 @@ def load_settings(
     if aliased := _resolve_agent_aliases(settings, layer):
         layer |= aliased
         settings = _validate(layer)
+    if settings.base_domain and (missing := _find_base_domain_requirement(settings)):
+        where, hint = str(layer["base_domain"].origin), "See docs/how-to/domains.md."
+        raise InvalidConfig(f"`base_domain` requires {missing}.", where=where, hint=hint)
     return LoadedSettings(settings, {key: layer[key].origin if key in layer else ConfigOrigin() for key in known})
 
 
 def parse_config_file(file: Path, text: str) -> ConfigLayer:
     """Parse `text` as the content of `file`, without validating the values. Raises `InvalidConfig`."""
     return parse_config_file_layer(file, text, _list_collection_kinds())
+
+
+def parse_config_flags(flags: Mapping[str, Any]) -> ConfigLayer:
+    """Parse values by their dotted keys, without validating them. Raises `InvalidConfig` for an unknown key."""
+    return read_flag_config_layer(flags, _list_collection_kinds())
 
 
 def is_secret_key(key: str) -> bool:
@@ -404,17 +451,19 @@ def _is_path(field: FieldInfo) -> bool:
 
 
 def _validate(layer: ConfigLayer) -> Settings:
-    tree: dict[str, Any] = {}
-    for key, entry in layer.items():
-        *sections, last = key.split(".")
-        parent = tree
-        for section in sections:
-            parent = parent.setdefault(section, {})
-        parent[last] = entry.value
     try:
-        return Settings.model_validate(tree)
+        return Settings.model_validate(nest_config_layer(layer))
     except ValidationError as error:
         raise _to_config_error(error, layer) from error
+
+
+def _find_base_domain_requirement(settings: Settings) -> str:
+    gateway = settings.gateway
+    if not (settings.tls.enabled and gateway.enabled and settings.docker.host_network):
+        return "tls.enabled, gateway.enabled and docker.host_network"
+    if not (gateway.acme.agree or gateway.is_internal_name(settings.base_domain)):
+        return "gateway.acme.agree, or an entry in gateway.internal_ca_names"
+    return ""
 
 
 def _resolve_agent_aliases(settings: Settings, layer: ConfigLayer) -> ConfigLayer:

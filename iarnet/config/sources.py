@@ -112,6 +112,18 @@ def read_flag_config_layer(flags: Mapping[str, Any], keys: ConfigKeys) -> Config
     return layer
 
 
+def nest_config_layer(layer: ConfigLayer) -> dict[str, Any]:
+    """Return the values in sections, as in a configuration file."""
+    tree: dict[str, Any] = {}
+    for key, entry in layer.items():
+        *sections, last = key.split(".")
+        parent = tree
+        for section in sections:
+            parent = parent.setdefault(section, {})
+        parent[last] = entry.value
+    return tree
+
+
 def read_config_text(path: Path) -> str:
     """Return the text of a configuration file. Raises `InvalidConfig`."""
     try:

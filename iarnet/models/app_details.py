@@ -23,6 +23,7 @@ class AppDetails:
         last_deployed_at: When the latest successful deployment of a revision ended.
         entry_providers: The entry provider of each published component after the last successful change. Empty if
             all services are on the local provider.
+        urls: The URL of each component under the base domain, if it has a certificate.
     """
 
     app: App
@@ -35,3 +36,4 @@ class AppDetails:
     services: list[Service]
     volumes: list[VolumeRecord]
     entry_providers: dict[str, str]
+    urls: dict[str, str]

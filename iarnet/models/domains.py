@@ -7,6 +7,7 @@ from pydantic import Field
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.traffic import DomainName
 
+PARENT_DOMAIN_PATTERN = r"^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$"
 CertificateKind = Literal["internal", "uploaded", "acme", "none"]
 
 
@@ -33,10 +34,30 @@ class DomainSpec(Value):
 
 
 class Domain(DomainSpec):
-    """A domain of `app`. `problem` is set by the node and explains why there is no valid certificate."""
+    """A domain of `app`, or without one, of the console.
 
-    app: AppName
+    Attributes:
+        problem: Why there is no valid certificate.
+        is_default: The node has chosen it, and updates it with each revision.
+        url: Under the base domain, the address that links use.
+    """
+
+    app: AppName | Literal[""]
     problem: str = ""
+    is_default: bool = False
+    url: str = ""
+
+
+class BaseDomain(Value):
+    """The parent of default domains, and how they are served."""
+
+    name: str
+    certificate: CertificateKind
+    https_port: int = 443
+
+    def format_url(self, host: str) -> str:
+        """Return the HTTPS URL of a host."""
+        return f"https://{host}" + ("" if self.https_port == 443 else f":{self.https_port}")
 
 
 class Certificate(Value):

@@ -12,6 +12,7 @@ from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.access import Action
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
 from iarnet.models.credential import Destinations
+from iarnet.models.domains import PARENT_DOMAIN_PATTERN
 from iarnet.models.resource_binding import BindingOptions
 
 BASE_ENVIRONMENT = "production"
@@ -37,11 +38,10 @@ DATABASE_ACTIONS: dict[PreviewDatabases, tuple[Action, ...]] = {
     "backup": ("resource.create", "resource.bind", "backup.restore"),
 }
 """The permissions that each choice needs."""
+LOCAL_PREVIEW_DOMAIN = "localhost"
 PreviewDomain = Annotated[
     str,
-    StringConstraints(
-        pattern=r"^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$", max_length=160
-    ),
+    StringConstraints(pattern=PARENT_DOMAIN_PATTERN, max_length=160),
 ]
 
 
@@ -51,7 +51,8 @@ class PreviewPolicy(Value):
     Attributes:
         pull_requests: Create a preview for each pull request that does not come from a fork.
         branches: Create a preview for each push to a branch that matches one of these patterns.
-        domain: The parent domain of the previews' host names.
+        domain: The parent domain of the previews' host names. A node's base domain takes the place of `localhost`,
+            with its own kind of certificate.
         certificate: How their TLS certificates are issued. With `none`, they are served over HTTP.
         ttl_s: Seconds from the last push until a preview is deleted with its data.
         limit: The most previews that exist at a time.
@@ -65,7 +66,7 @@ class PreviewPolicy(Value):
 
     pull_requests: StrictBoolean = False
     branches: NamePatterns = Field(default=(), examples=[["feature/*"]])
-    domain: PreviewDomain = Field(default="localhost", examples=["preview.example.org"])
+    domain: PreviewDomain = Field(default=LOCAL_PREVIEW_DOMAIN, examples=["preview.example.org"])
     certificate: Literal["internal", "acme", "none"] = "internal"
     ttl_s: PreviewTtl = DEFAULT_PREVIEW_TTL_S
     limit: Annotated[int, Field(ge=1, le=MAX_PREVIEWS), STRICT_NUMBER] = 5
@@ -124,7 +125,7 @@ class Preview(Value):
 
     def derive_fallback_name(self, name: str) -> str:
         """Return its name in place of one that another project has taken. That project cannot predict it."""
-        return _append_digest(name, self.id)
+        return append_digest(name, self.id)
 
 
 class PreviewOwner(Value):
@@ -135,7 +136,7 @@ class PreviewOwner(Value):
 
     def derive_resource_name(self, source: str) -> str:
         """Return the name of its resource in place of `source`, such as `shop-pr-12-main-3f9c1a`."""
-        return _append_digest(f"{self.app}-{source}", f"{self.app} {self.id} {source}")
+        return append_digest(f"{self.app}-{source}", f"{self.app} {self.id} {source}")
 
 
 class PreviewDatabase(Value):
@@ -191,9 +192,10 @@ def _to_app_name(text: str) -> str:
     name = re.sub(r"[^a-z0-9-]+", "-", text.lower()).rstrip("-")
     if name == text and len(name) <= _MAX_APP_NAME_LENGTH:
         return name
-    return _append_digest(name, text)
+    return append_digest(name, text)
 
 
-def _append_digest(name: str, text: str) -> str:
+def append_digest(name: str, text: str) -> str:
+    """Return a valid application name that ends in a digest of `text`."""
     digest = hashlib.sha256(text.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"{name[: _MAX_APP_NAME_LENGTH - _DIGEST_LENGTH - 1].rstrip('-')}-{digest}"

@@ -10,6 +10,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, Revision
 from iarnet.models.app_details import AppDetails
 from iarnet.models.deployment import Deployment
+from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Service
 from iarnet.models.variables import compute_variables_digest, get_analysis_variables
@@ -17,9 +18,19 @@ from iarnet.models.volume import VolumeRecord
 from iarnet.store.database import Database
 from iarnet.store.instances import row_to_instance
 from iarnet.store.revisions import format_analysis_key
-from iarnet.store.tables import analyses, deployments, instances, revisions, services, sources, volumes
+from iarnet.store.tables import (
+    analyses,
+    certificates,
+    deployments,
+    domains,
+    instances,
+    revisions,
+    services,
+    sources,
+    volumes,
+)
 
-_Record = TypeVar("_Record", Instance, Service, VolumeRecord)
+_Record = TypeVar("_Record", Instance, Service, VolumeRecord, Domain)
 
 # Databases limit the number of parameters of a statement.
 _BATCH_SIZE = 1000
@@ -39,6 +50,7 @@ def _newest(query: Select[Any], table: Table, column: str, *conditions: Any) -> 
 _SUCCEEDED = deployments.c.status == "succeeded"
 _INSTANCES = _of_apps(select(instances), instances).order_by(instances.c.name, instances.c.provider_id)
 _SERVICES = _of_apps(select(services.c.service), services)
+_CERTIFIED_DOMAINS = _of_apps(select(domains.c.domain).join(certificates), domains)
 _VOLUMES = _of_apps(select(volumes), volumes).order_by(volumes.c["key"], volumes.c.provider_id)
 _DEPLOYMENTS = _newest(
     select(*(column for column in deployments.c if column.name not in ("plan", "request"))), deployments, "number"
@@ -66,7 +78,7 @@ class SqlAppDetailsRepository:
         self._database = database
 
     async def load(self, apps: Sequence[App], local_provider_id: str) -> list[AppDetails]:
-        """Read the records with at most ten queries for each 1,000 applications."""
+        """Read the records with at most eleven queries for each 1,000 applications."""
         batches = [apps[start : start + _BATCH_SIZE] for start in range(0, len(apps), _BATCH_SIZE)]
         return await self._database.read(
             lambda c: [each for batch in batches for each in _read_details(c, batch, local_provider_id)]
@@ -77,6 +89,7 @@ def _read_details(connection: Connection, apps: Sequence[App], local_provider_id
     names = {"names": [app.name for app in apps]}
     app_instances = _group_by_app(map(row_to_instance, connection.execute(_INSTANCES, names)))
     app_services: dict[str, list[Service]] = _group_by_app(connection.scalars(_SERVICES, names))
+    app_domains: dict[str, list[Domain]] = _group_by_app(connection.scalars(_CERTIFIED_DOMAINS, names))
     app_volumes = _group_by_app(VolumeRecord(**row) for row in connection.execute(_VOLUMES, names).mappings())
     latest = {row["app"]: Deployment(**row) for row in connection.execute(_DEPLOYMENTS, names).mappings()}
     deployed_at = {row.app: row.finished_at for row in connection.execute(_DEPLOYED_AT, names)}
@@ -99,6 +112,7 @@ def _read_details(connection: Connection, apps: Sequence[App], local_provider_id
             services=sorted(app_services[app.name], key=lambda service: (service.name, service.provider_id)),
             volumes=app_volumes[app.name],
             entry_providers=entries.get(app.name, {}),
+            urls={each.component: each.url for each in app_domains[app.name] if each.url},
         )
         for app in apps
     ]

@@ -97,10 +97,10 @@ class SqlDomainRepository:
         """Delete all challenges of a host."""
         await self._write(lambda connection: delete_rows(connection, tables.challenges, host=host))
 
-    async def list(self, app: str | None = None) -> list[Domain]:
+    async def list(self, app: str | None = None, *, with_console: bool = False) -> list[Domain]:
         """Read the domains of one app or all apps, sorted by host."""
         found: list[Domain] = await self._database.read(lambda c: [*select_rows(c, _DOMAINS, app=app).scalars()])
-        return sorted(found, key=lambda domain: domain.host)
+        return sorted((each for each in found if each.app or with_console), key=lambda domain: domain.host)
 
     async def _write(self, work: Callable[[Connection], Any]) -> None:
         def versioned(connection: Connection) -> None:
@@ -119,11 +119,14 @@ def _get(connection: Connection, host: str) -> Domain:
 
 def _put(connection: Connection, domain: Domain) -> None:
     _require_available(connection, domain)
-    upsert_row(connection, tables.domains, {"host": domain.host}, {"app": domain.app, "domain": domain})
+    upsert_row(connection, tables.domains, {"host": domain.host}, {"app": domain.app or None, "domain": domain})
 
 
 def _require_available(connection: Connection, domain: Domain) -> None:
-    holder = select_rows(connection, _HOLDERS, host=domain.host).scalar()
+    known = select_rows(connection, _HOLDERS, host=domain.host).first()
+    holder = known.app if known else None
+    if known and not holder and domain.app:
+        raise AlreadyExists(f"{domain.host} is the console's domain.", where=domain.host, hint="Choose another one.")
     if holder and holder != domain.app:
         holder = describe_holder(connection, holder, domain.app)
         raise AlreadyExists(
@@ -131,7 +134,7 @@ def _require_available(connection: Connection, domain: Domain) -> None:
             where=domain.host,
             hint=f"Choose another domain, or remove it from {holder} first.",
         )
-    if not holder:
+    if domain.app and not holder:
         _require_no_overlap(connection, domain)
 
 
@@ -142,7 +145,7 @@ def _require_no_overlap(connection: Connection, domain: Domain) -> None:
         message = f"{wildcard} would cover the domains of unrelated owners: {wildcard[2:]} is a public suffix."
         raise InvalidInput(message, where="host", hint=f"Use your own domain, as in *.shop{wildcard[1:]}.")
     query = _HOLDERS.add_columns(host).where(host.endswith(wildcard[1:]) if domain.is_wildcard else host == wildcard)
-    holders = {row.app for row in connection.execute(query) if derive_wildcard(row.host) == wildcard}
+    holders = {row.app for row in connection.execute(query) if row.app and derive_wildcard(row.host) == wildcard}
     projects = {find_app_project(connection, app) for app in {domain.app, *holders}}
     # A stored wildcard blocks nobody if the list has its suffix by now.
     if len(projects) > 1 and not _covers_public_suffix(wildcard):

@@ -100,7 +100,10 @@ def _find_owner(connection: Connection, name: str) -> str:
     """Count whatever a project can write as that project's, even if only the node can read it."""
     kind, key, *_ = (*name.split("/"), "")
     if kind == "tls":
-        kind, key = "apps", select_rows(connection, _DOMAIN_APPS, host=key).scalar() or ""
+        domain = select_rows(connection, _DOMAIN_APPS, host=key).first()
+        if domain and not domain.app:
+            return NODE_OWNER
+        kind, key = "apps", domain.app if domain else ""
     if kind in ("apps", "@webhooks"):
         return find_app_project(connection, key) or NO_OWNER
     if kind in ("@alerts", "@backups"):

@@ -674,7 +674,7 @@ domains = Table(
     "domains",
     metadata,
     Column("host", Text, primary_key=True),
-    Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
+    Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), index=True),  # null for the console's
     Column("domain", JsonDocument(Domain), nullable=False),
 )
 

@@ -93,7 +93,10 @@ def create_peer_gateway(store: Store, calls: PeerCalls, mesh: GatewayMesh, provi
 
 
 async def _is_used(store: Store, provider_id: str, *, include_domains: bool) -> bool:
-    return bool(await store.traffic.is_gateway_used(provider_id) or (include_domains and await store.domains.list()))
+    return bool(
+        await store.traffic.is_gateway_used(provider_id)
+        or (include_domains and await store.domains.list(with_console=True))
+    )
 
 
 async def _retain_envoy_if_used(settings: Settings, store: Store) -> bool:

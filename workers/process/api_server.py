@@ -21,6 +21,7 @@ from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
 from iarnet.runtime.connection_limits import ConnectionLimiter, ConnectionLimits
 from iarnet.runtime.console_link import format_sign_in_link
+from workers.process.api_certificates import TLS_CIPHERS, ConsoleDomain
 from workers.process.exposure import publish_exposure
 from workers.process.grpc_server import read_key_pair
 from workers.process.roles import ProcessRole
@@ -67,14 +68,19 @@ async def run_api_server(settings: Settings, services: ApiContext, role: Process
         services = replace(services, public_url=settings.get_public_url(address.port))
         bound = settings.model_copy(update={"listen_addr": str(address), "temporal": temporal})
         stack.enter_context(publish_exposure(bound, can_be_member=role == "node"))
+        console = ConsoleDomain(bound, services)
+        await console.register()
+        if settings.base_domain:
+            await stack.enter_async_context(services.controllers.run(console.controller))
+            services = replace(services, load_console_host=console.load_host)
         app, ui_proxy = await asyncio.to_thread(_create_apps, services)
-        await stack.enter_async_context(_serve_grpc_proxy(settings, services, grpc_listener))
+        await stack.enter_async_context(_serve_grpc_proxy(settings, services, grpc_listener, console))
 
         async def route_by_port(scope: Scope, receive: Receive, send: Send) -> None:
             await (app if scope["server"][1] == address.port else ui_proxy)(scope, receive, send)
 
         listeners = [listener, ui_listener] if ui_listener else [listener]
-        await stack.enter_async_context(serve_http(settings, route_by_port, listeners))
+        await stack.enter_async_context(serve_http(settings, route_by_port, listeners, console=console))
         stack.push_async_callback(ui_proxy.aclose)
         local = address._replace(host="localhost") if address.host in _LOCALHOST_ADDRESSES else address
         yield f"{'https' if settings.tls.enabled else 'http'}://{local}"
@@ -126,12 +132,13 @@ def _listen_for_temporal(stack: contextlib.AsyncExitStack, settings: Settings, k
 
 
 def _serve_grpc_proxy(
-    settings: Settings, services: ApiContext, listener: socket.socket
+    settings: Settings, services: ApiContext, listener: socket.socket, console: ConsoleDomain
 ) -> contextlib.AbstractAsyncContextManager[None]:
     from api.rpc.listener import serve_grpc
     from api.temporal.grpc_proxy import create_grpc_proxy
 
-    return serve_grpc(create_grpc_proxy(services), listener, read_key_pair(settings.tls), grace_s=None)
+    proxy, key_pair = create_grpc_proxy(services), read_key_pair(settings.tls)
+    return serve_grpc(proxy, listener, key_pair, grace_s=None, get_named_pair=lambda: console.key_pair)
 
 
 @asynccontextmanager
@@ -140,6 +147,7 @@ async def serve_http(
     app: ASGIApp,
     listeners: Sequence[socket.socket],
     limits: ConnectionLimits = ConnectionLimits(),
+    console: ConsoleDomain | None = None,
 ) -> AsyncIterator[None]:
     """Take over listening sockets, and serve an application on them for the duration of the block."""
     tls = settings.tls
@@ -157,10 +165,13 @@ async def serve_http(
         ws_per_message_deflate=False,
         ws=cast("type[asyncio.Protocol]", _create_websocket_protocol),
         timeout_graceful_shutdown=2,
-        ssl_ciphers="ECDHE+AESGCM:ECDHE+CHACHA20",
+        ssl_ciphers=TLS_CIPHERS,
         ssl_certfile=str(tls.cert_file) if tls.enabled else None,
         ssl_keyfile=str(tls.key_file) if tls.enabled else None,
     )
+    config.load()
+    if config.ssl and console:
+        config.ssl.sni_callback = console.select_certificate
     server = _Server(config)
     task = asyncio.create_task(server.serve(sockets=[limiter.wrap_listener(each) for each in listeners]))
     try:

@@ -125,7 +125,7 @@ async def start_missing_workflows(
             await wake_rollout_workflow(client, rollout.app, rollout.id)
     for resource in await store.resources.list_resources():
         await _check_resource(resource, watch_activities.changes, store)
-    domains = await store.domains.list()
+    domains = await store.domains.list(with_console=True)
     for domain in domains:
         if domain.certificate != "none":
             await ensure_certificate_watch(client, domain.host)

@@ -57,7 +57,12 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         https_port=settings.gateway.https_port,
         authority=node.issuers.get_ca_certificate,
         temporal_ui_socket=node.temporal_ui_socket,
-        allowed_hosts=(*settings.allowed_hosts, settings.public_host, settings.api_address.host),
+        allowed_hosts=(
+            *settings.allowed_hosts,
+            settings.public_host,
+            settings.console_host,
+            settings.api_address.host,
+        ),
         trace_viewer_url=settings.telemetry.viewer_url,
         backup_dir=settings.backup_dir,
         upload_limits=UploadLimits(

@@ -27,7 +27,9 @@ def wire_apps(node: NodeAdapters) -> Wiring:
     """Wire the records of changes, rollouts, autoscaling, previews, deploy on push, retention and storage."""
     store, sources, client, clock = node.store, node.sources, node.client, node.clock
     watch_certificate = partial(ensure_certificate_watch, client, changed=True)
-    records = DeploymentRecordActivities(store, node.select_node, clock, watch_certificate, node.gateway)
+    records = DeploymentRecordActivities(
+        store, node.select_node, clock, watch_certificate, node.gateway, node.settings.default_domains
+    )
     rollouts = RolloutActivities(store, node.gateway, client, clock)
     previews = PreviewActivities(store, node.resource_catalog, clock)
     settings = SettingsActivities(

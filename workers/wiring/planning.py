@@ -5,7 +5,7 @@ from functools import partial
 from activities.certificates import ensure_certificate_watch
 from activities.planning import PlanningActivities
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.apps.environments.preview_domains import PreviewDomains
+from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.revisions import RevisionResolver
 from iarnet.apps.settings.planner import SettingsPlanner
@@ -38,7 +38,9 @@ def wire_planning(node: NodeAdapters) -> Wiring:
         node.builder,
         PlacementContexts(store, settings.node_name, settings.placement_context),
         retention=settings.retention.to_policy(),
-        preview_domains=PreviewDomains(store, partial(ensure_certificate_watch, node.client, changed=True)),
+        default_domains=DefaultDomains(
+            store, partial(ensure_certificate_watch, node.client, changed=True), settings.default_domains
+        ),
         settings=SettingsPlanner(
             store=store,
             sources=node.sources,

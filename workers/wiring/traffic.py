@@ -8,7 +8,9 @@ from workers.wiring.base import Wiring
 
 def wire_traffic(node: NodeAdapters) -> Wiring:
     """Wire certificates, the mesh of gateways, relays and the firewall."""
-    certificates = CertificateActivities(node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock)
+    certificates = CertificateActivities(
+        node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock, node.gateway.local
+    )
     controllers = [node.mesh.controller, node.firewall.controller]
     if node.settings.shares_store and node.settings.gateway.enabled:
         controllers.append(create_refresh_controller(node.gateway))

@@ -32,7 +32,7 @@ class CompatNodeIdentity(Value):
 @router.get("/node", operation_id="compatNode", summary="Get node information")
 async def get_node(request: Request, context: ContextDep) -> CompatNodeIdentity:
     """Return the node's ID, name, address and location."""
-    identity = await node.get_node(context, temporal_ui="")
+    identity = await node.get_node(request, context, temporal_ui="")
     address, port = request.scope.get("server") or ("", 0)
     shared = identity.model_dump(include={"id", "region", "datacenter", "version"})
     return CompatNodeIdentity(name=identity.node, address=address, port=port or 0, **shared)

@@ -22,7 +22,7 @@ from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort
 from iarnet.models.placement import Placement
 from iarnet.models.plan import WARNING_PREFIX, KeptInstance, Operation
-from iarnet.models.provider import NetworkingKind, ProviderCapabilities
+from iarnet.models.provider import LOCAL_PROVIDER_ID, NetworkingKind, ProviderCapabilities
 from iarnet.models.traffic import PENDING_PUBLIC_HOST
 from iarnet.planning.bindings import GetServiceHost, insert_addresses, map_addresses
 from iarnet.planning.desired_state import build_instance_specs
@@ -217,6 +217,13 @@ class NetworkPlan:
         releases = (release for id in vacated if (release := self._plan_release(id, operations)))
         operations = add_gateway_listener_operations((*operations, *releases), port_diffs, snapshot.actual)
         return assign_network_sizes(operations, kept)
+
+    def is_served_here(self, component: str) -> bool:
+        """Return whether a component can be reached through the gateway of the node's own machine."""
+        states = self.request.snapshot.states
+        # The mesh connects that gateway to peers for every domain.
+        reached = (plan for id, plan in self.providers.items() if id == LOCAL_PROVIDER_ID or states[id].info.node_id)
+        return any(port.component == component for plan in reached for port in plan.ports.after)
 
     def _add_admits(self, provider_id: str, kept: Sequence[KeptInstance]) -> GatewayPortsDiff:
         """Return a provider's port diff with the kept instances that are not yet admitted."""

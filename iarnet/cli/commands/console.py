@@ -35,7 +35,8 @@ def _fetch_app_url(session: CliSession, app: str, component: str | None) -> str:
     found = session.client.get("apps", validate_app_name(app))
     domains = session.client.get("communication", "domains", app=app)["domains"]
     web = {each["name"] for each in found["components"] if each["kind"] == "web"}
-    urls: list[tuple[str, str]] = [(each["component"], each["url"]) for each in domains if not each["redirect_to"]]
+    usable = (d for d in domains if not d["redirect_to"] and (d["state"] == "ready" or not d["is_default"]))
+    urls = [(each["component"], each["url"]) for each in sorted(usable, key=lambda each: each["is_default"])]
     for name, url in sorted([*urls, *found["addresses"].items()], key=lambda each: each[0] not in web):
         if component in (None, name) and url.startswith("http") and "*" not in url:
             return str(url)

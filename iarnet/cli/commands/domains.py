@@ -15,6 +15,7 @@ from iarnet.cli.arguments import (
     confirm_action,
     validate_app_name,
 )
+from iarnet.cli.client import ApiClient
 from iarnet.cli.commands.traffic import AppFilterArgument
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
@@ -24,7 +25,7 @@ from iarnet.errors import InvalidInput, NotFound
 
 _COLUMNS = ("url", "target", "certificate", "state", "expires", "details")
 _CERTIFICATE_TIMEOUT_S, _POLL_INTERVAL_S = 60.0, 0.3
-_UNTRUSTED_CA_NOTE = (
+UNTRUSTED_CA_NOTE = (
     "Browsers will show a warning until they trust the internal CA. "
     "Export it with `iarnet domains ca > iarnet-ca.pem`."
 )
@@ -84,9 +85,9 @@ def add_domain(
     else:
         found = session.client.post("communication", "domains", body=body | {"host": host})
     if not detach:
-        found = _wait_for_certificate(session, found)
+        found = wait_for_certificate(session.client, found)
     session.output.print_result(found, f"{found['url']} -> {_format_target(found)}: {found['state']}")
-    trust = _UNTRUSTED_CA_NOTE if (found["certificate"], found["state"]) == ("internal", "ready") else ""
+    trust = UNTRUSTED_CA_NOTE if (found["certificate"], found["state"]) == ("internal", "ready") else ""
     for text, style in ((found["problem"], "red"), (found["warning"], "yellow"), (trust, "yellow")):
         if text:
             session.output.print_note(text, style=style)
@@ -129,12 +130,13 @@ def _read_pem(session: CliSession, path: Path | None, option: str) -> str | None
         ) from error
 
 
-def _wait_for_certificate(session: CliSession, domain: schemas.DomainView) -> schemas.DomainView:
+def wait_for_certificate(client: ApiClient, domain: schemas.DomainView) -> schemas.DomainView:
     """Poll until the domain's certificate is issued or has failed, for at most a minute."""
     deadline = time.monotonic() + _CERTIFICATE_TIMEOUT_S
     while domain["state"] == "waiting" and time.monotonic() < deadline:
         time.sleep(_POLL_INTERVAL_S)
-        found = [d for d in _fetch_domains(session, domain["app"]) if d["host"] == domain["host"]]
+        listed = client.get("communication", "domains", app=domain["app"] or None)["domains"]
+        found = [d for d in listed if d["host"] == domain["host"]]
         if not found:
             raise NotFound(
                 f"Domain {domain['host']} was removed while waiting for its certificate.", where=domain["host"]
@@ -156,4 +158,6 @@ def _row(domain: schemas.DomainView) -> tuple[object, ...]:
 
 def _format_target(domain: schemas.DomainView) -> str:
     """Format a domain's backend (`shop/web:80`) or redirect target."""
+    if not domain["app"]:
+        return "the console"
     return domain["redirect_to"] or f"{domain['app']}/{domain['component']}:{domain['port']}"

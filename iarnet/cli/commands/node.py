@@ -28,7 +28,7 @@ _PeerListenOption = Annotated[
     str | None, typer.Option(metavar="ADDR", help="gRPC listen address, such as :50051, or none.")
 ]
 _PeersOption = Annotated[str | None, typer.Option(metavar="ADDRS", help="Comma-separated peer addresses.")]
-_ConfigOptions = Annotated[
+ConfigOptions = Annotated[
     list[str] | None,
     typer.Option("--option", "-o", metavar="KEY=VALUE", help="Set any key from docs/configuration.md. Repeatable."),
 ]
@@ -40,7 +40,7 @@ def start_node(
     listen_addr: _ListenOption = None,
     peer_listen_addr: _PeerListenOption = None,
     initial_peers: _PeersOption = None,
-    option: _ConfigOptions = None,
+    option: ConfigOptions = None,
 ) -> None:
     """Start a node in the foreground.
 
@@ -49,7 +49,7 @@ def start_node(
     _run_role(get_session(ctx), "node", _config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
 
 
-def start_api_server(ctx: typer.Context, listen_addr: _ListenOption = None, option: _ConfigOptions = None) -> None:
+def start_api_server(ctx: typer.Context, listen_addr: _ListenOption = None, option: ConfigOptions = None) -> None:
     """Start an API server without workers.
 
     Any number of API servers and workers can share one Temporal namespace and database.
@@ -57,7 +57,7 @@ def start_api_server(ctx: typer.Context, listen_addr: _ListenOption = None, opti
     _run_role(get_session(ctx), "api", _config_flags(listen=listen_addr, options=option))
 
 
-def start_worker(ctx: typer.Context, mode: _ModeOption = None, option: _ConfigOptions = None) -> None:
+def start_worker(ctx: typer.Context, mode: _ModeOption = None, option: ConfigOptions = None) -> None:
     """Start a worker without an API server.
 
     Any number of API servers and workers can share one Temporal namespace and database.
@@ -71,7 +71,7 @@ def show_config(
     listen_addr: _ListenOption = None,
     peer_listen_addr: _PeerListenOption = None,
     initial_peers: _PeersOption = None,
-    option: _ConfigOptions = None,
+    option: ConfigOptions = None,
 ) -> None:
     """Show the effective configuration and its sources.
 

@@ -1183,7 +1183,7 @@ class DomainBody(TypedDict):
 @final
 class DomainView(TypedDict):
     host: str
-    app: str
+    app: str | Literal['']
     component: str
     port: int
     url: str
@@ -1191,6 +1191,7 @@ class DomainView(TypedDict):
     allow_http: bool
     redirect_to: str | None
     state: Literal['ready', 'waiting', 'failed']
+    is_default: NotRequired[bool]
     problem: NotRequired[str]
     warning: NotRequired[str]
     issuer: NotRequired[str]

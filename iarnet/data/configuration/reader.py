@@ -46,7 +46,7 @@ async def read_configuration(store: Store, name: str, keys: Iterable[str] = ()) 
         overrides=app.settings,
         environment=_extract(EnvironmentLink, link) if link and not link.preview else None,
         bindings=tuple(_extract(BindingOptions, each, "copy_data") for each in bindings if each.phase == "bound"),
-        domains=tuple(_extract(DomainSpec, each) for each in await store.domains.list(name)),
+        domains=tuple(_extract(DomainSpec, each) for each in await store.domains.list(name) if not each.is_default),
         routes={each.id: _extract(RouteSpec, each) for each in await store.traffic.list_routes(name)},
         external_endpoints=tuple(dict.fromkeys(_extract(ExternalEndpoint, each) for each in endpoints)),
         firewall_rules=tuple(_extract(FirewallRuleSpec, each) for each in rules),

@@ -138,6 +138,6 @@ class DomainRepository(Protocol):
         """Delete a domain's challenges, if it has any."""
         ...
 
-    async def list(self, app: str | None = None) -> list[Domain]:
-        """Return the domains, sorted by host."""
+    async def list(self, app: str | None = None, *, with_console: bool = False) -> list[Domain]:
+        """Return the domains of applications, and optionally the console's, sorted by host."""
         ...

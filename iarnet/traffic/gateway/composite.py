@@ -118,6 +118,11 @@ class CompositeGateway:
             affected = {id: gateway for id, gateway in affected.items() if id in ids}
         await asyncio.gather(*(gateway.refresh(app, within_s) for gateway in affected.values()))
 
+    @property
+    def local(self) -> Gateway:
+        """The gateway of the node's own machine."""
+        return self._gateway_for(self._local)
+
     def _gateway_for(self, provider_id: str) -> Gateway:
         return self._gateways().get(provider_id, NoopGateway())
 

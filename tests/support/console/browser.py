@@ -45,12 +45,12 @@ def run_setup(command: str) -> None:
 
 
 @contextmanager
-def launch_chromium(*, hide_network_changes: bool = True) -> Iterator[Browser]:
+def launch_chromium(*, hide_network_changes: bool = True, program: str | None = None) -> Iterator[Browser]:
     """Run the system's Chromium. Playwright occupies this thread's event loop until the block ends.
 
     With `hide_network_changes`, containers that start on this machine do not make its requests fail.
     """
-    program = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
+    program = program or shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
     if not program:
         skip_missing("Chromium")
     expect.set_options(timeout=TIMEOUT_MS)

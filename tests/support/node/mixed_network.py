@@ -86,7 +86,9 @@ class Network:
 
 
 @contextmanager
-def create_mixed_network(kubernetes_cluster: KubernetesCluster, directory: Path) -> Iterator[Network]:
+def create_mixed_network(
+    kubernetes_cluster: KubernetesCluster, directory: Path, **settings: str
+) -> Iterator[Network]:
     """Yield a running controller that has a new namespace of the cluster as its provider `k8s`."""
     rules: dict[bool, list[Manifest]] = {False: [], True: []}
     for rule in RULES:
@@ -103,6 +105,7 @@ def create_mixed_network(kubernetes_cluster: KubernetesCluster, directory: Path)
             images=(IMAGE, DEFAULT_BASE_IMAGE),
             IARNET_BUILDS__REGISTRY=kube.registry,
             IARNET_GATEWAY__HTTP_PORT=HTTP_PORT,
+            **settings,
         )
         peer = cluster.add_node_with_engine(IARNET_SHARING__IMAGES=IMAGE)
         stack.enter_context(link_hosts(kube, controller.host, peer.host))

@@ -57,7 +57,7 @@ class PebbleServer:
 @asynccontextmanager
 async def run_pebble(work_dir: Path, http_port: int = 0) -> AsyncIterator[PebbleServer]:
     """Run Pebble. An `http_port` of 0 picks a free port."""
-    binaries = await asyncio.to_thread(_pebble_binaries)
+    binaries = await asyncio.to_thread(find_pebble_programs)
     directory, management, dns_port, dns_management = [find_free_port() for _ in range(4)]
     server = PebbleServer(
         f"https://localhost:{directory}/dir",
@@ -114,7 +114,7 @@ class ChallengeServer:
         writer.close()
 
 
-def _pebble_binaries() -> Path:
+def find_pebble_programs() -> Path:
     done = subprocess.run(
         [sys.executable, SETUP / "machine.py", "pebble"], capture_output=True, text=True, timeout=600, check=False
     )

@@ -9,8 +9,8 @@ from fastapi import FastAPI
 
 from activities.change_starter import ChangeStarter
 from api.context import ApiContext
+from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.environments.preview_controller import PreviewController
-from iarnet.apps.environments.preview_domains import PreviewDomains
 from iarnet.errors import AlreadyExists, ChangeInProgress
 from iarnet.models.app import Revision
 from iarnet.models.domains import Domain
@@ -115,15 +115,16 @@ async def test_a_preview_never_takes_the_traffic_of_another_project(previewed: A
     await store.domains.put(Domain(host=host, app="billing", component="web", certificate="none"))
     now = previewed.clock()
     revision = Revision(app=PREVIEW, number=1, commit=COMMIT, tree=TREE, components=(WEB,), created_at=now)
+    defaults = DefaultDomains(store, fail_on_certificate)
     if host.startswith(PREVIEW):
-        await PreviewDomains(store, fail_on_certificate).apply(revision)
+        await defaults.add(PREVIEW, await defaults.plan(revision))
         [fallback] = await store.domains.list(PREVIEW)
         assert (fallback.host.startswith(f"{PREVIEW}-"), (await store.domains.get(host)).app) == (True, "billing")
         await store.domains.delete(host)
-        await PreviewDomains(store, fail_on_certificate).apply(revision)
+        await defaults.add(PREVIEW, await defaults.plan(revision))
         assert await store.domains.list(PREVIEW) == [fallback]
         return
     with pytest.raises(AlreadyExists) as raised:
-        await PreviewDomains(store, fail_on_certificate).apply(revision)
+        await defaults.add(PREVIEW, await defaults.plan(revision))
     assert "billing" not in raised.value.message
     assert await store.domains.list(PREVIEW) == []

@@ -8,13 +8,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import TypeAdapter
 
-from iarnet.apps.environments.addresses import plan_preview_domains, without_fixed_host_ports
+from iarnet.apps.default_domains import assign_hosts
+from iarnet.apps.environments.addresses import without_fixed_host_ports
 from iarnet.apps.environments.promoted_revision import keep_promoted_images, promote_images
 from iarnet.errors import Conflict, InvalidInput
 from iarnet.models.app import AppOverrides, Promotion, Revision
 from iarnet.models.base import AppName
 from iarnet.models.component import BuildSpec, Component, Port
-from iarnet.models.environment import Environment, Preview, PreviewSource, derive_environment_app
+from iarnet.models.environment import Environment, PreviewSource, derive_environment_app
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.desired_state import build_instance_specs, published_ports
@@ -110,9 +111,8 @@ def test_only_public_http_components_get_a_domain() -> None:
         build_server("search", "database", publish="auto"),
         build_server("game", "api", publish="auto", protocol="udp"),
     ]
-    preview = Preview(source=PreviewSource(branch="a"), domain="example.org", certificate="none", expires_at=NOW)
-    domains = plan_preview_domains("shop-pr-1", preview, components, public={"web"})
-    assert {d.host: d.component for d in domains} == {
+    hosts = assign_hosts("shop-pr-1.example.org", components, public={"web"})
+    assert {host: component for host, (component, _) in hosts.items()} == {
         "shop-pr-1.example.org": "web",
         "api.shop-pr-1.example.org": "api",
     }

@@ -12282,7 +12282,8 @@ export interface components {
          * @description Status of a domain.
          *
          *     `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
-         *     reports an upcoming failure, such as an expiring certificate.
+         *     reports an upcoming failure, such as an expiring certificate. The node manages a domain that `is_default`, and
+         *     the console's, which has no `app`.
          */
         DomainView: {
             /**
@@ -12290,11 +12291,8 @@ export interface components {
              * @example shop.localhost
              */
             host: string;
-            /**
-             * App
-             * @example shop
-             */
-            app: string;
+            /** App */
+            app: string | "";
             /**
              * Component
              * @example web
@@ -12321,6 +12319,11 @@ export interface components {
              * @enum {string}
              */
             state: "ready" | "waiting" | "failed";
+            /**
+             * Is Default
+             * @default false
+             */
+            is_default: boolean;
             /**
              * Problem
              * @default
@@ -15264,7 +15267,7 @@ export interface components {
          *
          *     `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
          *     console's page that opens Temporal's web UI, and is empty unless the caller may use it. `public_url` is
-         *     the URL of the API for other machines, and is empty if the node does not know it.
+         *     the URL of the API for other machines, and is empty if the node knows no better one than the caller's.
          */
         NodeIdentity: {
             /** Id */
@@ -16647,7 +16650,8 @@ export interface components {
          *     Attributes:
          *         pull_requests: Create a preview for each pull request that does not come from a fork.
          *         branches: Create a preview for each push to a branch that matches one of these patterns.
-         *         domain: The parent domain of the previews' host names.
+         *         domain: The parent domain of the previews' host names. A node's base domain takes the place of `localhost`,
+         *             with its own kind of certificate.
          *         certificate: How their TLS certificates are issued. With `none`, they are served over HTTP.
          *         ttl_s: Seconds from the last push until a preview is deleted with its data.
          *         limit: The most previews that exist at a time.
@@ -23460,7 +23464,8 @@ export interface components {
          *     Attributes:
          *         pull_requests: Create a preview for each pull request that does not come from a fork.
          *         branches: Create a preview for each push to a branch that matches one of these patterns.
-         *         domain: The parent domain of the previews' host names.
+         *         domain: The parent domain of the previews' host names. A node's base domain takes the place of `localhost`,
+         *             with its own kind of certificate.
          *         certificate: How their TLS certificates are issued. With `none`, they are served over HTTP.
          *         ttl_s: Seconds from the last push until a preview is deleted with its data.
          *         limit: The most previews that exist at a time.

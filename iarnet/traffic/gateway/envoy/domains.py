@@ -60,6 +60,7 @@ class IngressDomainSync:
         self._certificate_errors: dict[str, str] = {}
         self._desired: dict[str, XdsResources] = {}
         self._rejections = IngressRejectionReporter(ads, ingress)
+        self._has_challenges = False
         self._lock = asyncio.Lock()
 
     async def apps_with_domains(self) -> set[str]:
@@ -150,13 +151,14 @@ class IngressDomainSync:
 
     async def _build_ingress(self) -> dict[str, XdsResources]:
         """Build the ingress resources, HTTPS first because HTTP redirects to it."""
-        stored = [d for d in await self._domains.list() if self._is_local or self._serves(d.app)]
+        stored = [d for d in await self._domains.list(with_console=True) if self._is_local or self._serves(d.app)]
         domains = {d.host: d.model_copy(update={"problem": ""}) for d in stored}
         builder = VirtualHostBuilder(self._ingress, domains, self._apps)
-        pairs = await self._load_key_pairs(domains)
+        pairs, challenges = await self._load_key_pairs(domains), await self._domains.list_challenges()
+        self._has_challenges = bool(challenges)
         return {
             HTTPS_INGRESS: build_https_ingress(builder, pairs),
-            HTTP_INGRESS: build_http_ingress(builder, pairs, await self._domains.list_challenges()),
+            HTTP_INGRESS: build_http_ingress(builder, pairs, challenges),
         }
 
     def _serves(self, app: str) -> bool:
@@ -207,6 +209,8 @@ class IngressDomainSync:
 
     async def _exclude_rejected(self, before: Sequence[Any], within_s: float) -> None:
         """Exclude the domains that make Envoy reject the HTTP route configuration, which all domains share."""
+        if self._has_challenges:  # an Envoy that has just started may not have them yet
+            await self._ads.wait_until_applied(HTTP_INGRESS, within_s)
         if any(kind == ROUTES_TYPE for kind, _ in self._ads.rejected_resources(HTTP_INGRESS)):
             self._rejections.excluded_domains = await apply_valid_virtual_hosts(
                 self._ads, self._desired[HTTP_INGRESS], before, within_s

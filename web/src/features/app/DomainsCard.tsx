@@ -124,11 +124,13 @@ function DomainRow({ domain, onRemove }: { domain: Schemas["DomainView"]; onRemo
         )}
       </Td>
       <Td data-actions className="text-right">
-        <Can action="traffic.write">
-          <IconButton size="sm" label={t("domains.removeOf", { name: domain.host })} onClick={onRemove}>
-            <Trash2 />
-          </IconButton>
-        </Can>
+        {!domain.is_default && (
+          <Can action="traffic.write">
+            <IconButton size="sm" label={t("domains.removeOf", { name: domain.host })} onClick={onRemove}>
+              <Trash2 />
+            </IconButton>
+          </Can>
+        )}
       </Td>
     </tr>
   );

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
+import { nodeQuery } from "@/api/queries";
 import {
   Alert,
   Badge,
@@ -40,6 +41,7 @@ const MAX_DELIVERIES = 5;
 /** Show and change how an application is deployed on push, and list its recent deliveries. */
 export function PushCard({ app }: { app: string }) {
   const t = useT();
+  const node = useQuery(nodeQuery);
   const { data: settings, error } = useQuery({
     queryKey: ["app", app, "push"],
     queryFn: () => unwrap(api.GET("/api/v1/apps/{app}/push", { params: { path: { app } } })),
@@ -68,7 +70,7 @@ export function PushCard({ app }: { app: string }) {
             {settings.webhook_path && (
               <>
                 <p className="text-muted">{t("url")}</p>
-                <CodeBlock text={location.origin + settings.webhook_path} />
+                <CodeBlock text={(node.data?.public_url || location.origin) + settings.webhook_path} />
               </>
             )}
             {settings.webhook_path && secret && (

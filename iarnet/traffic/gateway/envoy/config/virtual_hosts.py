@@ -97,6 +97,9 @@ class VirtualHostBuilder:
         return [*misdirected, build_default_virtual_host(421, text)]
 
     def _domain_routes(self, domain: Domain, *, tls: bool) -> list[Any]:
+        if not domain.app:  # the console, which the API serves on its own port
+            target = {"scheme_redirect": "https", "host_redirect": domain.host, "port_redirect": domain.port}
+            return [Route(match={"prefix": "/"}, redirect=target | {"response_code": "TEMPORARY_REDIRECT"})]
         if domain.redirect_to:
             return [self._host_redirect(domain.redirect_to, tls=tls)]
         internal_host = self._copy_internal_host(domain)
