@@ -22,6 +22,7 @@ RUN python -m venv /opt/iarnet \
 
 FROM build AS project
 COPY README.md ./
+COPY deploy/iarnet@.service deploy/
 COPY iarnet iarnet
 COPY workflows workflows
 COPY activities activities

@@ -47,6 +47,7 @@ nav:
   - tutorial.md
   - How-to guides:
       - Install:
+          - how-to/install-on-a-server.md
           - how-to/install.md
           - how-to/install-on-kubernetes.md
           - how-to/start-at-boot.md

@@ -596,11 +596,24 @@ def _load_admin() -> Command:
 
 
 def _load_node() -> Command:
-    from iarnet.cli.commands import host, mcp, node, node_backups, prune, reconcile, temporal, temporal_rebuild, top
+    from iarnet.cli.commands import (
+        host,
+        install,
+        mcp,
+        node,
+        node_backups,
+        prune,
+        reconcile,
+        temporal,
+        temporal_rebuild,
+        top,
+    )
 
     return Group(
-        "Inspect, maintain and back up the node.",
+        "Install, inspect, maintain and back up a node.",
         {
+            "install": install.install_node,
+            "uninstall": install.uninstall_node,
             "show": host.show_node_info,
             "logs": host.show_node_logs,
             "config": node.show_config,

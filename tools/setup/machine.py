@@ -17,6 +17,7 @@ import guests
 import images
 import packages
 import prometheus
+import servers
 from paths import exclusive_lock, print_progress
 
 
@@ -31,6 +32,7 @@ def main() -> None:
     commands.add_parser("cluster", help="install the programs that `make cluster` needs")
     commands.add_parser("kubernetes", help="install the programs of the test cluster, and print where they are")
     commands.add_parser("prometheus", help="unpack Prometheus for the tests, and print where it is")
+    commands.add_parser("server", help="build the Debian system of the test servers, and print where it is")
     guest = commands.add_parser("guest", help="install QEMU, build a disk image for it, and print where it is")
     guest.add_argument("name", choices=guests.NAMES)
     for name in go_programs.PROGRAMS:
@@ -49,6 +51,9 @@ def main() -> None:
         return
     if arguments.command == "alertmanager":
         print(alertmanager.ensure_alertmanager())
+        return
+    if arguments.command == "server":
+        print(servers.ensure_server())
         return
     if arguments.command == "guest":
         print(guests.ensure_guest(arguments.name))

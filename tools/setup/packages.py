@@ -34,7 +34,15 @@ FOR_TESTS = {
     "chromium": "chromium",
     "/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc": "fonts-noto-cjk",
 }
-FOR_JOURNEYS = {**FOR_BACKUPS, **FOR_CLUSTER, **FOR_KUBERNETES, "chromium": "chromium", "curl": "curl"}
+FOR_JOURNEYS = {
+    **FOR_BACKUPS,
+    **FOR_CLUSTER,
+    **FOR_KUBERNETES,
+    "chromium": "chromium",
+    "curl": "curl",
+    "certutil": "libnss3-tools",
+    "ssh": "openssh-client",
+}
 FOR_VIRTUAL_MACHINES = {
     "qemu-system-x86_64": "qemu-system-x86",
     "qemu-img": "qemu-utils",

@@ -1,0 +1,73 @@
+"""The node's wheel, and the locked dependencies that a server installs with it."""
+
+import hashlib
+import io
+import json
+import re
+import zipfile
+from contextlib import suppress
+from dataclasses import dataclass
+from importlib import metadata
+from pathlib import Path
+from urllib.parse import urlsplit
+from urllib.request import url2pathname
+
+from iarnet import __version__
+from iarnet.errors import InvalidInput
+
+WHEEL_NAME = f"iarnet-{__version__}-py3-none-any.whl"
+_LOCK = f"iarnet-{__version__}.data/data/share/iarnet/requirements.lock"
+_CONSOLE = "api/console/static/index.html"
+_PROJECT = "iarnet (pyproject.toml)"
+# `xds-protos` ships outdated copies of these packages' files.
+_INSTALLED_LAST = {"googleapis-common-protos", "opentelemetry-proto"}
+_HINT = f"Run `make build` in IARNet's repository, and pass --package dist/{WHEEL_NAME}."
+
+
+@dataclass(frozen=True)
+class NodePackage:
+    """The `files` to send by name. `release` identifies their content."""
+
+    path: Path
+    release: str
+    files: dict[str, bytes]
+
+
+def read_package(path: Path | None) -> NodePackage:
+    """Read the node's wheel, by default from where this program was installed from. Raises `InvalidInput`."""
+    path = path or _find_wheel()
+    try:
+        content = path.read_bytes()
+        with zipfile.ZipFile(io.BytesIO(content)) as wheel:
+            wheel.getinfo(_CONSOLE)
+            first, last = select_requirements(wheel.read(_LOCK).decode())
+    except (OSError, KeyError, zipfile.BadZipFile) as error:
+        message = f"This is not the wheel of a node of version {__version__} with its console."
+        raise InvalidInput(message, where=str(path), hint=_HINT) from error
+    files = {WHEEL_NAME: content, "requirements-1.txt": first.encode(), "requirements-2.txt": last.encode()}
+    return NodePackage(path, f"{__version__}-{hashlib.sha256(content).hexdigest()[:12]}", files)
+
+
+def select_requirements(lock: str) -> tuple[str, str]:
+    """Return the entries of a lock that the node needs, as two requirements files to install in this order."""
+    entries = {entry.partition("==")[0]: entry for entry in re.split(r"\n(?=\w)", lock)}
+    dependents = {name: {*re.findall(r"# (?:via|  ) ?(\S.*)", entry)} for name, entry in entries.items()}
+    needed = {_PROJECT}
+    while more := {name for name, users in dependents.items() if users & needed} - needed:
+        needed |= more
+    first, last = (sorted(names - {_PROJECT}) for names in (needed - _INSTALLED_LAST, needed & _INSTALLED_LAST))
+    return "\n".join(entries[name] for name in first), "\n".join(entries[name] for name in last)
+
+
+def _find_wheel() -> Path:
+    """Look beside this program's wheel, or in its checkout (PEP 610). The working directory may be anyone's."""
+    for distribution in ("iarnet-client", "iarnet"):
+        with suppress(metadata.PackageNotFoundError, KeyError):
+            url = urlsplit(
+                json.loads(metadata.distribution(distribution).read_text("direct_url.json") or "{}")["url"]
+            )
+            origin = Path(url2pathname(url.path))
+            wheel = (origin.parent if origin.suffix == ".whl" else origin / "dist") / WHEEL_NAME
+            if url.scheme == "file" and wheel.is_file():
+                return wheel
+    raise InvalidInput("The node's wheel is not beside that of this client.", where="--package", hint=_HINT)
