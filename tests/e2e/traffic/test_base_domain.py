@@ -43,7 +43,7 @@ def test_names_follow_the_published_components(tmp_path: Path) -> None:
 
         # A domain that the user adds stays without a published port.
         node.ok("domains", "create", "-a", "shop", "shop.lab.test", "web")
-        node.ok("deploy", "shop", "--set=web.publish=false")
+        node.ok("deploy", "shop", "--set=web.publish=false", "--set=admin.publish=false", "--set=admin.command=")
         assert fetch(node, "https://shop.lab.test") == "ok\n"
 
         # No application gets the console's name.
