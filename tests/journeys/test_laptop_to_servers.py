@@ -13,7 +13,7 @@ from tests.support.node.servers import ACME_OPTIONS, DOMAIN, SUDO_PASSWORD, Lab,
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
 
-DOCKERFILE = """FROM busybox
+DOCKERFILE = """FROM busybox:stable
 COPY visit /www/cgi-bin/
 EXPOSE 8000
 STOPSIGNAL KILL

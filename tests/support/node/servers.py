@@ -37,7 +37,7 @@ from workers.node import utc_now
 ROOT = Path(__file__).parents[3]
 DOMAIN, SUDO_PASSWORD = "lab.example", "it's $ecret"
 ACME_OPTIONS = (f"-ogateway.acme.directory=https://ca.{DOMAIN}/dir", "-ogateway.acme.ca_bundle=/etc/pebble.pem")
-IMAGES = ("busybox:latest", "debian:bookworm-slim")
+IMAGES = ("busybox:stable", "debian:bookworm-slim")
 _SETUP_TIMEOUT_S = 1200
 # Its own control groups keep a server's systemd and Docker away from those of this machine.
 _BOOT = """
