@@ -27,6 +27,7 @@ from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
+from iarnet.planning.plan_notes import drop_resolved_warnings
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.runtime.local_health import is_overloaded
 from iarnet.store.base import Store
@@ -251,7 +252,8 @@ def build_app_view(records: AppRecords) -> AppView:
         warnings=(
             *_list_storage_warnings(records.instances),
             *replace_rewrite_warnings(
-                records.analysis.warnings if records.analysis else (), source.components if source else ()
+                drop_resolved_warnings(records.analysis.warnings, records.app.settings) if records.analysis else (),
+                source.components if source else (),
             ),
         ),
     )

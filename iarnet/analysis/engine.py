@@ -32,6 +32,7 @@ from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatche
 from iarnet.analysis.passes.database_per_component import create_database_per_component
 from iarnet.analysis.passes.db_migrations import add_migration_step
 from iarnet.analysis.passes.dev_containers import drop_dev_containers
+from iarnet.analysis.passes.django_files import serve_django_files
 from iarnet.analysis.passes.documented_volumes import add_documented_volumes
 from iarnet.analysis.passes.dotenv import add_dotenv_file, record_dotenv_variables
 from iarnet.analysis.passes.frontend_api_proxy import add_api_proxies
@@ -113,6 +114,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     rewrite_nextjs_public_urls,  # Needs the values from set_public_url_env.
     add_dotenv_file,
     bind_all_interfaces,
+    serve_django_files,
     symlink_case_mismatched_paths,
     chown_dockerfile_volumes,  # Inlines the repository's Dockerfile, which earlier passes would take as generated.
     # Warnings, then whatever is still unset.

@@ -28,6 +28,9 @@ _SECTION_PREFIX = re.compile(r"(?:[A-Z0-9]{1,40}_)?(?:APP|AUTH|JWT|SECURITY|SERV
 """A configuration section prefix, as in `SECURITY__JWT_SECRET`."""
 
 
+SAMPLE_KEY = "<generated>"
+"""Stands for the value of a key in a sample file."""
+
 _MIGRATION_FLAGS = ("RUN_MIGRATIONS", "AUTO_MIGRATE", "DB_AUTO_MIGRATE")
 _ALLOWED_HOSTS_ENV = ("ALLOWED_HOSTS", "DJANGO_ALLOWED_HOSTS", "APP_ALLOWED_HOSTS")
 """Lists of the application's own hosts. Other allowlists may restrict the targets of a built-in proxy."""
@@ -106,6 +109,8 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
         for name in _implicit_keys(draft):
             draft.set_default_env(name, "{secret}", f"keys/{to_component_name(name)}")
         for name in {*draft.env_reads, *draft.env}:
+            if draft.env_value(name) == SAMPLE_KEY:
+                del draft.env[name]
             if draft.has_env(f"{name}_FILE"):
                 continue  # Images refuse to start if both NAME and NAME_FILE are set.
             value, key = draft.env_value(name), is_generatable_secret_key(name) or name in signing
@@ -119,6 +124,8 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
                     f"{draft.name}: {name} has a placeholder value, so a generated secret is used instead. "
                     f"To choose the value, pass --secret {draft.name}.env.{name}=NAME.",
                 )
+            elif key and value and not any(each and each in value for each in files.variables.values()):
+                _warn_about_committed_key(draft, name)
             if key:
                 times = 3 if name in long_keys else 1 + name.endswith("_BASE")
                 draft.set_default_env(name, "{secret}" * times, f"keys/{to_component_name(name)}")
@@ -126,6 +133,16 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
                 draft.set_fallback_env(name, "true")
             elif name in host_lists:
                 draft.set_fallback_env(name, "*")
+
+
+def _warn_about_committed_key(draft: ComponentDraft, name: str) -> None:
+    if origin := draft.evidence_of(f"env.{name}"):
+        message = (
+            f"{draft.name}: {name} is in the repository, so it is not secret. Store another value with "
+            f"`iarnet env secrets set NAME`, and pass --secret {draft.name}.env.{name}=NAME. "
+            "Whatever the old key has signed or encrypted becomes invalid."
+        )
+        draft.warn("committed-key", message, origin.file, origin.line)
 
 
 def _implicit_keys(draft: ComponentDraft) -> list[str]:

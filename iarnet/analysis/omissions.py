@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from posixpath import basename, dirname
+from posixpath import basename, dirname, join, relpath
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.background_workers import find_missing_processes
@@ -21,6 +21,8 @@ from iarnet.analysis.declaration_merge import read_declaration, to_component_dra
 from iarnet.analysis.declarations.compose.file_selection import format_compose_file_options
 from iarnet.analysis.declarations.compose.project_loader import COMPOSE_FILE_NAMES
 from iarnet.analysis.declarations.dockerfile import reader as dockerfiles
+from iarnet.analysis.declarations.dockerfile.copy_paths import is_copied_by_build
+from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
 from iarnet.analysis.directory_roles import find_manifests, is_auxiliary_dir, rank_auxiliary_dir
 from iarnet.analysis.project_discovery import ProjectDetector, find_directory_owner
 from iarnet.errors import InvalidComponent, InvalidInput
@@ -155,6 +157,9 @@ class _OmissionResolver:
                 profile = self.detect_project(directory)
         if profile and profile.runnable and profile.generated_dockerfile:
             owner = find_directory_owner(self.files, self.app.drafts, directory)
+            if not (owner or profile.dependencies) and profile.kind == "static":
+                # These files need no build, and a server's image already has them.
+                owner = next((d.name for d in self.app.drafts if d.port and _copies(self.files, d, directory)), None)
             reason = f"it is part of {owner}" if owner else ""
             expected = bool(owner) or directory == "." or is_auxiliary_dir(directory)
             draft = ComponentDraft(name_from_directory(directory), directory)
@@ -222,6 +227,14 @@ class _OmissionResolver:
     def _has_warning(self, path: str, code: str = "") -> bool:
         warnings = (*self.app.warnings, *(warning for draft in self.app.drafts for warning in draft.warnings))
         return any(warning.file == path and code in ("", warning.code) for warning in warnings)
+
+
+def _copies(files: RepoFiles, draft: ComponentDraft, directory: str) -> bool:
+    build = draft.build
+    if not (build and build.dockerfile):
+        return False
+    target = join(read_image_workdir(files, build) or "/", relpath(directory, build.context))
+    return is_copied_by_build(files, build, directory, target)
 
 
 def _is_same_component(declared: DeclaredComponent, draft: ComponentDraft) -> bool:

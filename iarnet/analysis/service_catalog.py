@@ -99,6 +99,7 @@ BACKING_SERVICES = (
         scheme="redis",
         drivers=split_into_word_set(
             "redis ioredis hiredis aioredis connect-redis django-redis rq bull bullmq bee-queue flask-redis arq "
+            "channels-redis "
             "@redis/client github.com/redis/go-redis github.com/go-redis/redis github.com/gomodule/redigo "
             "github.com/hibiken/asynq spring-boot-starter-data-redis spring-boot-starter-data-redis-reactive jedis "
             "lettuce-core redisson quarkus-redis-client valkey iovalkey sidekiq celery[redis] fastapi-cache2[redis] "

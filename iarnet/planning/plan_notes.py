@@ -1,9 +1,10 @@
 """Notes that are shown to the user along with a plan's operations."""
 
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from iarnet.models.analysis import AnalysisWarning
-from iarnet.models.app import Revision
+from iarnet.models.app import AppOverrides, Revision
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
@@ -107,3 +108,14 @@ def describe_proxied_services(services: Sequence[Component]) -> list[AnalysisWar
         "late must be declared. To forward a port as plain TCP, set `app_protocol: tcp`."
     )
     return [AnalysisWarning(code="proxied-traffic", message=message, severity="info")]
+
+
+def drop_resolved_warnings(warnings: Iterable[AnalysisWarning], overrides: AppOverrides) -> list[AnalysisWarning]:
+    """Leave out the warnings that ask only for variables which the overrides set. Analysis does not see those."""
+    given = {*overrides.values, *overrides.secrets}
+
+    def is_resolved(warning: AnalysisWarning) -> bool:
+        wanted = re.findall(r"--(?:set|secret) ([\w-]+)(\.env\.\w+)=", warning.message)
+        return bool(wanted) and all(f"{component}{key}" in given for component, key in wanted)
+
+    return [each for each in warnings if not is_resolved(each)]

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from iarnet.analysis.dockerfiles import instructions
 from iarnet.analysis.dockerfiles.python_system_packages import required_system_packages
 
+COPY_SOURCE = "COPY --from=build /venv /venv\nCOPY --chown=10001:10001 . ."
+
 
 @dataclass(frozen=True)
 class PythonBuild:
@@ -72,8 +74,7 @@ def generate_python_dockerfile(build: PythonBuild) -> str:
         _system_packages_step(build),
         "RUN useradd --uid 10001 --create-home app && mkdir /app && chown 10001:10001 /app",
         "WORKDIR /app",
-        "COPY --from=build /venv /venv",
-        "COPY --chown=10001:10001 . .",
+        COPY_SOURCE,
         f"WORKDIR /app/{build.directory}" if build.directory != "." else None,
         "USER 10001",
         instructions.expose_instruction(build.port),

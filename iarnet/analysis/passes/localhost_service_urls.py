@@ -14,7 +14,10 @@ from iarnet.models.component import Port
 from iarnet.models.source_rewrite import SourceRewrite
 
 _MAX_LINES = 200
-_LOCALHOST_PORT = r"\b(?:localhost|127\.0\.0\.1):(\d{2,5})\b"
+_LOCALHOST = r"\b(?:localhost|127\.0\.0\.1)"
+_SEPARATOR = r":|[\"'], ?(?=\d{4,5}\))"
+"""What precedes the port in a URL, or in a pair such as `("localhost", 6379)`."""
+_LOCALHOST_PORT = rf"{_LOCALHOST}(?:{_SEPARATOR})(\d{{2,5}})\b"
 _SOURCE_SUFFIXES = (
     ".js", ".mjs", ".cjs", ".ts", ".py", ".go", ".java", ".kt", ".rb", ".php", ".rs", ".cs", ".properties", ".yml",
     ".yaml", ".toml", ".json",
@@ -51,9 +54,13 @@ def rewrite_localhost_urls(files: RepoFiles, app: AppDraft) -> None:
                 reason = f"The code calls localhost, but that port belongs to {target.name}"
                 rewrites += [
                     SourceRewrite(
-                        file=match.path, line=match.line, old=old, new=f"{target.name}:{port}", reason=reason
+                        file=match.path,
+                        line=match.line,
+                        old=old[0],
+                        new=f"{target.name}{old[1]}{port}",
+                        reason=reason,
                     )
-                    for old in re.findall(rf"\b(?:localhost|127\.0\.0\.1):{match.groups[0]}\b", match.text)
+                    for old in re.finditer(rf"{_LOCALHOST}({_SEPARATOR}){match.groups[0]}\b", match.text)
                 ]
                 origin = FieldEvidence(
                     "dependency", f"port {match.groups[0]} belongs to {target.name}", match.path, match.line, 0.8
@@ -67,7 +74,7 @@ def _localhost_matches(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -
     return [
         match
         for match in files.grep(
-            _LOCALHOST_PORT, draft.root or ".", _SOURCE_SUFFIXES, literals=("localhost:", "127.0.0.1:")
+            _LOCALHOST_PORT, draft.root or ".", _SOURCE_SUFFIXES, literals=("localhost", "127.0.0.1")
         )
         if _SKIPPED_DIRS.isdisjoint(match.path.split("/"))
         and not _SKIPPED_FILES.search(basename(match.path))

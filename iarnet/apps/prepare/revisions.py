@@ -17,11 +17,9 @@ from iarnet.data.bindings.revisions import apply_bindings, has_bindings, require
 from iarnet.errors import Conflict, InvalidInput, MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import (
-    LEFT_OUT_WARNING,
+    OVERRIDE_MERGED_WARNING,
     PLAN_NOTE_WARNINGS,
-    REWRITE_OFF_WARNING,
-    REWRITE_WARNING,
-    SCHEDULE_NOT_RUN_WARNING,
+    SAMPLE_VARIABLES_WARNING,
     Analysis,
     AnalysisWarning,
     format_location,
@@ -47,7 +45,7 @@ from iarnet.planning.desired_state import (
 from iarnet.planning.inheritance import remove_unmatched_overrides
 from iarnet.planning.override_merge import merge_overrides, with_added_volumes, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
-from iarnet.planning.plan_notes import describe_proxied_services
+from iarnet.planning.plan_notes import describe_proxied_services, drop_resolved_warnings
 from iarnet.planning.port_discovery import check_declared_ports, list_portless_components, select_discovery_modes
 from iarnet.planning.privileges import list_privileges, require_approved_privileges
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
@@ -192,7 +190,7 @@ class RevisionResolver:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         services = [c for c in revision.components if c.name in analysis.compose_variables.components]
         warnings = (warning for warning in analysis.warnings if warning.code not in PLAN_NOTE_WARNINGS)
-        return (*warnings, *describe_proxied_services(services))
+        return (*drop_resolved_warnings(warnings, revision.settings), *describe_proxied_services(services))
 
     async def select_port_discovery(self, revision: Revision, previous: Revision | None) -> dict[str, PortDiscovery]:
         """Return the components that may turn out to be servers at their first start, with how to watch each."""
@@ -252,6 +250,8 @@ class RevisionResolver:
         deployed = {c.name for c in revision.components} - revision.skipped_components.keys()
         revision, is_new = await self._assign_number(await self._with_secret_versions(revision, deployed))
         notes += await self._list_analysis_notes(app, revision) if request.revision is None else ()
+        if request.revision is None and not prepare.dry_run:  # a dry run lists all warnings
+            notes += await self._list_new_warnings(revision, running)
         notes += await self._describe_build_inputs(app, revision)
         notes += await self._describe_replaced_edits(running, revision)
         notes += tuple(await self._pinner.describe_moved_tags(revision)) if request.revision is None else ()
@@ -329,6 +329,15 @@ class RevisionResolver:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         warnings = replace_rewrite_warnings(analysis.warnings, revision.components)
         return tuple(_format_note(warning) for warning in warnings if warning.code in PLAN_NOTE_WARNINGS)
+
+    async def _list_new_warnings(self, revision: Revision, running: Revision | None) -> tuple[str, ...]:
+        """Return the warnings that the running revision did not have. Their lines may have moved."""
+        known: set[tuple[str, str | None]] = set()
+        if running and (source := await self._store.revisions.get_source(running.app, running.commit)):
+            before = await find_analysis(self._store, source, get_analysis_variables(running.settings))
+            known = {(each.message, each.file) for each in before.warnings} if before else set()
+        new = (each for each in await self.list_warnings(revision) if (each.message, each.file) not in known)
+        return tuple(_format_note(each) for each in new if each.severity == "warning")
 
     async def _describe_build_inputs(self, app: App, revision: Revision) -> tuple[str, ...]:
         source, analysis = await self._load_analysis(app, revision.commit, revision.settings)
@@ -594,10 +603,11 @@ class RevisionResolver:
 
 
 def _format_note(warning: AnalysisWarning) -> str:
-    if warning.code not in (SCHEDULE_NOT_RUN_WARNING, LEFT_OUT_WARNING, REWRITE_WARNING, REWRITE_OFF_WARNING):
+    if warning.code in (OVERRIDE_MERGED_WARNING, SAMPLE_VARIABLES_WARNING):
         return warning.message
     prefix = "warning: " if warning.severity == "warning" else ""
-    return f"{prefix}{format_location(warning.file or '', warning.line)}: {warning.message}"
+    location = f"{format_location(warning.file, warning.line)}: " if warning.file else ""
+    return f"{prefix}{location}{warning.message}"
 
 
 def _get_nonce(prepare: PrepareChangeInput) -> str:

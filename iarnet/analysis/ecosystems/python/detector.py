@@ -36,7 +36,7 @@ from iarnet.analysis.ecosystems.python.entry_points import (
     process_from_command,
     strip_package_manager_run,
 )
-from iarnet.analysis.ecosystems.python.env_vars import scan_env_vars
+from iarnet.analysis.ecosystems.python.env_vars import find_env_functions, scan_env_vars
 from iarnet.analysis.ecosystems.python.hosting_metadata import read_apt_packages, read_huggingface_space_config
 from iarnet.analysis.ecosystems.python.import_graph import find_imported_files
 from iarnet.analysis.ecosystems.python.listener_scanner import has_prefixed_routers, scan_listeners_and_routes
@@ -149,7 +149,9 @@ def _is_python_command(start: str) -> bool:
 def _scan_project(files: RepoFiles, root: str, start: str) -> _ProjectScan:
     evidence = EvidenceCollector()
     project = read_python_project(files, root, evidence)
-    paths = list_source_files(files, root, (".py",), MANIFESTS)
+    # A directory with only `manage.py` has its packages from the project around it.
+    is_outer = "django" in project.dependencies and not files.exists(join_path(root, "manage.py"))
+    paths = list_source_files(files, root, (".py",), {*MANIFESTS} - {"manage.py"} if is_outer else MANIFESTS)
     modules, facts_by_path = files.memoize(f"python {root}", lambda: _parse_modules(files, paths, set(ENTRY_FILES)))
     command_files = {f"{name}.py" for name in re.findall(r"(\w+)(?:\.py\b|:\w+|\s|$)", start)}
     if {path for path in paths if basename(path) in command_files} - {module.path for module in modules}:
@@ -206,8 +208,9 @@ def _scan_modules(modules: list[PythonModule]) -> dict[str, SourceScanResult]:
     framework_of = {app.name: app.framework for module in modules for app in module.apps if not app.factory}
     prefixed = has_prefixed_routers(modules)
     facts_by_path = {module.path: SourceScanResult() for module in modules}
+    functions = {name: is_required for module in modules for name, is_required in find_env_functions(module)}
     for module in modules:
-        scan_env_vars(module, facts_by_path[module.path])
+        scan_env_vars(module, facts_by_path[module.path], functions)
         scan_listeners_and_routes(module, facts_by_path[module.path], framework_of, prefixed=prefixed)
     return facts_by_path
 
@@ -300,7 +303,8 @@ def _service_profile(files: RepoFiles, scan: _ProjectScan, process: PythonProces
     )
     if process.framework == "django":
         _warn_about_allowed_hosts(scan, evidence)
-        module = find_django_settings_module(files, scan.root)
+        _warn_about_fixed_settings(scan, evidence)
+        module = find_django_settings_module(files, scan.root, process.start)
         env_values |= {"DJANGO_SETTINGS_MODULE": module} if module else {}
     env = collect_env_vars(facts.env, evidence, env_values)
     _record_evidence(files, process, port, listener, evidence)
@@ -347,6 +351,30 @@ def _warn_about_allowed_hosts(scan: _ProjectScan, evidence: EvidenceCollector) -
             allowed = ", ".join(map(str, hosts)) or "localhost"
             message = f"ALLOWED_HOSTS allows only {allowed}. Django responds to any other host with status 400."
             evidence.warn("allowed-hosts", message, module.path, listed.lineno)
+
+
+def _warn_about_fixed_settings(scan: _ProjectScan, evidence: EvidenceCollector) -> None:
+    """Warn about Django's debug mode and key if the settings assign them only once, and to a literal."""
+    settings = [module for module in scan.modules if "settings" in module.path]
+    for name, (code, message) in _FIXED_SETTINGS.items():
+        assignment = re.compile(rf"^[ \t]*{name} ?[:=]", re.MULTILINE)
+        found = [module for module in settings for _ in assignment.finditer(module.text)]
+        if len(found) == 1 and isinstance(value := found[0].constants.get(name), ast.Constant) and value.value:
+            evidence.warn(code, message, found[0].path, value.lineno)
+
+
+_FIXED_SETTINGS = {
+    "DEBUG": (
+        "debug-mode",
+        "Debug mode is on, so error pages show code and settings to every visitor. "
+        'Use `DEBUG = os.environ.get("DEBUG") == "1"`.',
+    ),
+    "SECRET_KEY": (
+        "committed-key",
+        "SECRET_KEY is in the repository, so whoever reads it can forge sessions. "
+        'Use `SECRET_KEY = os.environ["SECRET_KEY"]`, and IARNet generates a key.',
+    ),
+}
 
 
 def _process_files(files: RepoFiles, scan: _ProjectScan, process: PythonProcess) -> frozenset[str] | None:

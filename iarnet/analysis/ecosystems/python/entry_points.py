@@ -21,7 +21,7 @@ from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import find_line_number, join_path
 from iarnet.analysis.ecosystems.python.import_graph import find_direct_imports
 from iarnet.analysis.ecosystems.python.module_names import resolve_module_name, strip_root_prefix
-from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule
+from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule, get_string_literal
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers
 from iarnet.models.component import ComponentKind
@@ -169,6 +169,10 @@ def _django_process(
     port_override = re.search(r"default_port\s{0,9}=\s{0,9}[\"']?(\d{2,5})\b", text or "")
     port = int(port_override[1]) if port_override and int(port_override[1]) < 65536 else port_for("django")
     command = _django_server(package.replace("/", "."), asynchronous, port)
+    routers = (get_string_literal(module.constants.get("ASGI_APPLICATION")) or "" for module in modules)
+    router = next((each for each in routers if re.fullmatch(r"[\w.]+\.\w+", each)), "")
+    if router and "channels" in dependencies and not asynchronous:
+        command = f"uvicorn --host 0.0.0.0 --port {port} {':'.join(router.rsplit('.', 1))}"
     # `collectstatic` may fail: the active settings can depend on the environment and lack `STATIC_ROOT`.
     static = "python manage.py collectstatic --noinput; " if _has_static_root(modules) else ""
     chdir = f"cd {inside} && " if inside else ""
@@ -188,15 +192,17 @@ def _django_process(
 _DJANGO_SETTINGS = re.compile(r"DJANGO_SETTINGS_MODULE[\"'],\s*[\"']([\w.]+)[\"']")
 
 
-def find_django_settings_module(files: RepoFiles, root: str) -> str | None:
+def find_django_settings_module(files: RepoFiles, root: str, start: str) -> str | None:
     """Return the value for `DJANGO_SETTINGS_MODULE` if the WSGI or ASGI module doesn't set it.
 
     The value comes from `manage.py`, else from the settings next to `wsgi.py`, preferring those for production.
     """
     entries = [files.text(path) or "" for path in files.find_by_name(("wsgi.py", "asgi.py"), root, 3)]
-    if any("DJANGO_SETTINGS_MODULE" in text for text in entries):
+    skips_entries = "uvicorn " in start and "sgi:" not in start
+    if not skips_entries and any("DJANGO_SETTINGS_MODULE" in text for text in entries):
         return None
-    if found := _DJANGO_SETTINGS.search(files.text(join_path(root, "manage.py")) or ""):
+    script = next(iter(files.find_by_name(("manage.py",), root, 2)), "manage.py")
+    if found := _DJANGO_SETTINGS.search(files.text(script) or ""):
         return found[1]
     package = _wsgi_package(files, root)
     candidates = (f"{package}/settings{name}" for name in (".py", *(f"/{kind}.py" for kind in _SETTINGS_VARIANTS)))
@@ -214,20 +220,20 @@ def add_startup_steps(
 
     A declared Django server, as in a Procfile, also gets `collectstatic`, which hosting platforms run implicitly.
     """
-    if not process.listens or "manage.py" in process.start:
-        return process.start
-    if process.framework == "django" and not (
-        process.command_packages and files.exists(join_path(root, "manage.py"))
-    ):
+    is_known = _DJANGO_SERVER.search(process.start) and files.exists(join_path(root, "manage.py"))
+    if not process.listens or (process.framework == "django" and not is_known):
         return process.start
     start = migration_commands.prepend_migration(
         process.start,
         find_migration_command(files, root, process, dependencies) or _find_main_block_setup(files, root, process),
         migration_commands.read_procfile_text(files, root),
     )
-    if process.framework != "django" or not _has_static_root(modules):
+    if process.framework != "django" or "collectstatic" in start or not _has_static_root(modules):
         return start
     return f"python manage.py collectstatic --noinput; {start}"
+
+
+_DJANGO_SERVER = re.compile(r"\b(?:runserver|gunicorn|uvicorn|hypercorn|daphne|granian|waitress|uwsgi)")
 
 
 def _find_main_block_setup(files: RepoFiles, root: str, process: PythonProcess) -> str:

@@ -43,7 +43,7 @@ def test_django_allows_all_hosts(hosts: str) -> None:
     files = {
         "requirements.txt": "django",
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
-        "shop/settings.py": f"DEBUG = True\nALLOWED_HOSTS = {hosts}\n",
+        "shop/settings.py": f"DEBUG = False\nALLOWED_HOSTS = {hosts}\n",
     }
     analysis = analyze(InMemorySourceTree(files))
     build = analysis.components[0].build
