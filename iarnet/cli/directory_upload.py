@@ -26,6 +26,7 @@ _READ_BYTES = 1 << 20
 # An interruption loses at most one request.
 _REQUEST_BYTES = 8 << 20
 _NAMED_PATHS = 5
+_DEPLOYED_ENV_FILES = (".env.production", ".env.prod", ".env.staging")
 
 
 def upload_directory(session: CliSession, client: ApiClient, root: Path) -> str:
@@ -85,6 +86,8 @@ def _print_selection(session: CliSession, selected: DirectoryFiles) -> None:
         note(f"Ignored: {_abbreviate(selected.ignored)}")
     if env := next((path for path in selected.ignored if any(map(PurePosixPath(path).match, ENV_FILES))), None):
         note(f"To set the variables of {env}, pass it with --secret-env-file.")
+    if env := next((f.path for f in selected.files if PurePosixPath(f.path).name in _DEPLOYED_ENV_FILES), None):
+        note(f"warning: {env} is uploaded. If it has secrets, ignore it, and pass it with --secret-env-file.")
     if links := selected.outside_links:
         note(f"warning: Links that leave the directory are not sent: {_abbreviate(links)}", style="yellow")
 
@@ -127,7 +130,7 @@ def _split_requests(files: Sequence[LocalFile]) -> Iterator[Sequence[LocalFile]]
 
 
 def _count(files: Sequence[LocalFile]) -> str:
-    return f"{len(files):,} file{'s' * (len(files) != 1)} ({format_size(sum(f.size_bytes for f in files))})"
+    return f"{len(files):,} file{'s' * (len(files) != 1)} ({format_size(sum(f.size_bytes for f in files))}B)"
 
 
 def _abbreviate(paths: Sequence[str]) -> str:

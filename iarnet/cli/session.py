@@ -28,7 +28,9 @@ _PLAIN_VARIABLES = {
     f"IARNET_{name}" for name in ("SERVER", "TOKEN", "PROJECT", "CONTEXT", "CONTEXTS_FILE", "DATA_DIR")
 }
 IGNORED_CONFIG_NOTE = "./config.yaml is not used; select it with --config"
-_NO_NODE_HINT = "Start one with `iarnet up`, or select one with `iarnet login SERVER` or --server and --token."
+_NO_NODE_HINT = (
+    "Start one with `iarnet up` or `iarnet node install USER@HOST`, or select one with `iarnet login SERVER`."
+)
 
 
 class _NodeFiles(NamedTuple):

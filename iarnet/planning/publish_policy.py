@@ -22,12 +22,14 @@ class PublishPolicy:
         ports: The host ports that a preferred port must be among. None allows all.
         network_pool: The range of the application networks, in CIDR notation.
         gateway_ports: The TCP ports that are reserved for the gateway.
+        has_base_domain: The local gateway always needs those ports.
     """
 
     address: str = ALL_INTERFACES
     ports: range | None = None
     network_pool: str = "10.210.0.0/16"
     gateway_ports: tuple[int, ...] = ()
+    has_base_domain: bool = False
 
     def allows(self, host_port: int) -> bool:
         """Return whether the host port is within the operator's range."""

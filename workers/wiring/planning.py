@@ -23,7 +23,11 @@ def wire_planning(node: NodeAdapters) -> Wiring:
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None
     policy = PublishPolicy(
-        docker.publish_address, allowed_ports, docker.network_pool, settings.gateway.reserved_ports
+        docker.publish_address,
+        allowed_ports,
+        docker.network_pool,
+        settings.gateway.reserved_ports,
+        bool(settings.base_domain),
     )
     revisions = create_revision_resolver(node)
     planning = PlanningActivities(

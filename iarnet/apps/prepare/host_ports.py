@@ -91,16 +91,18 @@ class HostPortAllocator:
             await self._ledger.claim_port(provider_id, app, key, claims[provider_id, key])
 
     async def _list_holders(self, app: str, provider: Provider) -> dict[HostPort, tuple[str, str]]:
-        """Return the ledger's claims and, if the node has several projects, the gateway's ports.
+        """Return the ledger's claims and, if the node has several projects or a base domain, the gateway's ports.
 
         The gateway opens its ports only with the first domain, and a listener on a single address takes precedence
         over it. That listener would receive the requests for the domains of every project. An application of the
         default project keeps a port that it has claimed before there were others.
         """
         claims = await self._ledger.list_ports(provider.info.id)
+        reserved = {(port, "tcp"): _GATEWAY_HOLDER for port in self.policy.gateway_ports}
+        if self.policy.has_base_domain and _has_local_gateway(provider):
+            return claims | reserved
         if not self._projects or len(await self._projects.list_projects()) == 1:
             return claims
-        reserved = {(port, "tcp"): _GATEWAY_HOLDER for port in self.policy.gateway_ports}
         owners = await self._projects.find_projects("app", {app})
         return reserved | claims if owners.get(app) == DEFAULT_PROJECT else claims | reserved
 

@@ -21,6 +21,7 @@ from iarnet.cli.install.package import read_package
 from iarnet.cli.install.plan import decode_output, plan_installation
 from iarnet.cli.install.ssh import SshServer
 from iarnet.cli.session import CliSession, get_session
+from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings, parse_config_flags
 from iarnet.errors import (
     AlreadyExists,
@@ -185,13 +186,29 @@ def _check_node(session: CliSession, client: ApiClient, settings: Settings, repo
         found = wait_for_certificate(client, domain)
         if found["state"] != "ready":
             advice = f"Point *.{settings.base_domain} at the server, and open its ports 80 and 443."
-            problems.append(("fail", f"{found['host']}: {found['problem'] or 'No certificate yet.'} {advice}"))
+            causes = _explain_taken_ports(client, settings) or [
+                f"{found['problem'] or 'No certificate yet.'} {advice}"
+            ]
+            problems += [("fail", f"{found['host']}: {cause}") for cause in causes]
         elif found["certificate"] == "internal":
             problems.append(("warn", UNTRUSTED_CA_NOTE))
     for state, text in problems:
         if state == "warn":
             session.output.print_note(f"warning: {text}", style="yellow")
     return [text for state, text in problems if state == "fail"]
+
+
+def _explain_taken_ports(client: ApiClient, settings: Settings) -> list[str]:
+    """Name the applications that have published a port of the gateway before the node had a base domain."""
+    ports = (settings.gateway.http_port, settings.gateway.https_port)
+    endings = tuple(f"://{SocketAddress(settings.link_host, port)}" for port in ports)
+    return [
+        f"{url} is taken by an application. Run `iarnet deploy {app['name']} --set {component['name']}.publish=auto`."
+        for app in client.get("apps")["apps"]
+        for component in app["components"]
+        for url in component["addresses"]
+        if url.endswith(endings)
+    ]
 
 
 def _join(session: CliSession, node: ApiClient) -> None:

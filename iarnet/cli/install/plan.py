@@ -22,7 +22,7 @@ from iarnet.config.settings import (
     parse_config_file,
     parse_config_flags,
 )
-from iarnet.config.sources import ConfigLayer, mask_secrets, nest_config_layer
+from iarnet.config.sources import ConfigLayer, ConfigOrigin, ConfigValue, mask_secrets, nest_config_layer
 from iarnet.errors import Conflict, InvalidConfig, PortTaken, PrerequisiteMissing
 
 # Older releases lack Python 3.11 and Git 2.37.
@@ -106,7 +106,11 @@ def _require_supported(facts: Mapping[str, str], host: str) -> None:
 def _merge_configuration(
     facts: Mapping[str, str], existing: ConfigLayer, *, host: str, options: Mapping[str, str]
 ) -> ConfigLayer:
-    given = existing | parse_config_flags(options)
+    given = dict(existing)
+    for key, entry in parse_config_flags(options).items():
+        given[key] = ConfigValue(
+            entry.value, ConfigOrigin("flag", "--domain" if key == "base_domain" else f"-o {key}")
+        )
     defaults: dict[str, Any] = {"public_host": host, "tls.enabled": True}
     if "agent.node_name" not in given:
         defaults["node_name"] = derive_node_name(facts["hostname"])

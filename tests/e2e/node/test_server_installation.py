@@ -1,5 +1,6 @@
 """`iarnet node install` on a server that has faults, and lacks Docker. Each is corrected in turn."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -47,15 +48,18 @@ def test_each_fault_is_explained_and_the_next_run_completes(tmp_path: Path) -> N
 
         assert "sandboxed\n" in lab.iarnet("run", "--type=process", "--", "echo", "sandboxed")
         (site := tmp_path / "site").mkdir()
-        (site / "iarnet.yaml").write_text(render_manifest(server()))
-        lab.iarnet("deploy", cwd=site)
-        url = lab.iarnet("open", cwd=site).split()[0]
+        (site / "iarnet.yaml").write_text(render_manifest(server(publish="80")))
+        (url,) = re.findall(r"web  (http\S+)", lab.iarnet("deploy", cwd=site))
         assert lab.fetch(url) == "ok\n"
         assert "previous configuration was restored" in install("-odatabase_url=sqlite:////etc/iarnet.db")
-        assert url in lab.iarnet("apps")
+        assert url in lab.iarnet("open", "site")
 
-        assert f"Point *.{DOMAIN} at the server" in install(f"--domain={DOMAIN}", *ACME_OPTIONS)
-        assert f"https://site.{DOMAIN} is not ready" in lab.iarnet("deploy", cwd=site)
+        remedy = "deploy site --set web.publish=auto"
+        assert remedy in install(f"--domain={DOMAIN}", *ACME_OPTIONS)
+        moved = lab.iarnet(*remedy.split())
+        assert f"https://site.{DOMAIN} is not ready" in moved
+        (url,) = re.findall(r"web  (http\S+)", moved)
+        assert f"Point *.{DOMAIN} at the server" in install()
         lab.add_name("*", box.host)
 
         lab.iarnet("node", "uninstall", f"grace@{box.host.ip}", "-y")
