@@ -26,6 +26,7 @@ LOG_PREFIX = "log."
 
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER, _PR_SET_NO_NEW_PRIVS = 1, 36, 38
 _PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, _BPF_INSTRUCTION_BYTES = 22, 2, 8
+_MFD_CLOEXEC = 1
 _MAX_LINE_BYTES = 16 * 1024
 _TICK_S = 0.5
 _STOP_TICK_S = 0.02
@@ -112,7 +113,7 @@ class _Supervisor:
         launch, files = self._launch, [*self._launch["descriptors"]]
         argv = list(launch["argv"])
         for placeholder, content in launch["files"].items():
-            files.append(os.memfd_create("iarnet"))
+            files.append(create_memory_file("iarnet"))
             os.pwrite(files[-1], bytes.fromhex(content), 0)
             argv[argv.index(placeholder)] = str(files[-1])
         (stdout, stdout_writer), (stderr, stderr_writer) = os.pipe(), os.pipe()
@@ -237,6 +238,19 @@ def main() -> None:
     _publish(EXIT_FILE, supervisor.run() | {"time": time.time()})
 
 
+def create_memory_file(name: str) -> int:
+    """Create a file that exists only in memory, and return its non-inheritable descriptor. See memfd_create(2).
+
+    A Python that was built for an old glibc, such as conda-forge's, lacks `os.memfd_create`.
+
+    Raises:
+        OSError: The kernel refused the call.
+    """
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), _MFD_CLOEXEC)
+    _check_call(descriptor)
+    return descriptor
+
+
 def _publish(name: str, content: dict[str, Any]) -> None:
     file = os.open(f"{name}.new", os.O_WRONLY | os.O_CREAT, 0o600)
     os.write(file, json.dumps(content).encode().ljust(_RESERVED_BYTES))
@@ -326,7 +340,7 @@ def _call_prctl(option: int, value: int, address: int = 0) -> None:
 
 
 def _check_call(result: int) -> None:
-    if result:
+    if result < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 

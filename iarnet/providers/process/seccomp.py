@@ -5,6 +5,8 @@ import errno
 import os
 from functools import cache
 
+from iarnet.providers.host.supervisor import create_memory_file
+
 _ALLOW, _ERRNO, _MASKED_EQUAL = 0x7FFF_0000, 0x0005_0000, 7
 _CLONE_NEWUSER, _AF_VSOCK = 0x1000_0000, 40
 
@@ -52,7 +54,7 @@ def compile_filter() -> bytes:
             deny(name, errno.ENOSYS)
         for name, mask, value in _DENIED:
             deny(name, errno.EPERM, _Comparison(0, _MASKED_EQUAL, mask, value))
-        with open(os.memfd_create("seccomp"), "rb", buffering=0) as file:
+        with open(create_memory_file("seccomp"), "rb", buffering=0) as file:
             _check_result(library.seccomp_export_bpf(context, file.fileno()))
             file.seek(0)
             return file.read()

@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from iarnet.providers.host.supervision import POLL_INTERVAL_S, ProgramExit, ProgramStatus, SupervisedProgram
+from iarnet.providers.host.supervisor import create_memory_file
 from iarnet.providers.qemu.command_line import GuestFiles
 
 BOOT_TIMEOUT_EXIT_CODE = 124
@@ -50,7 +51,7 @@ class SupervisedGuest(SupervisedProgram):
         self.status_disk.write_bytes(bytes(_STATUS_BYTES))
         with ExitStack() as stack:
             # The seed contains secrets, so it exists only in memory.
-            memory = stack.enter_context(open(os.memfd_create("seed"), "wb"))
+            memory = stack.enter_context(open(create_memory_file("seed"), "wb"))
             memory.write(seed)
             memory.flush()
             monitor = stack.enter_context(socket.socket(socket.AF_UNIX))
