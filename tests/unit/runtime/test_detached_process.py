@@ -36,7 +36,7 @@ async def test_returns_after_timeout() -> None:
 
 
 async def test_returns_early_without_pidfd(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr("os.pidfd_open")
+    monkeypatch.delattr("os.pidfd_open", raising=False)
     async with asyncio.timeout(_LONG_S):
         await wait_for_process_exit(pid := start_detached(_LONG_S), 2 * _LONG_S)
     os.kill(pid, signal.SIGTERM)
