@@ -7,7 +7,7 @@ when the transfer is complete.
 """
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from tempfile import TemporaryFile
 from typing import IO, Any
@@ -31,6 +31,10 @@ async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSo
     with TemporaryFile() as archive:
         await _download(archive, source, image)
         saved = await asyncio.to_thread(ImageArchive, archive)
+        if uses_containerd_store(await engine.query(lambda c: c.info())):
+            # It accepts only the first partial image, under an ID by which that could not be removed.
+            await load_archive(engine, saved.read_all())
+            return
         try:
             await _load_missing_layers(engine, saved)
         except ProviderUnavailable:
@@ -39,6 +43,11 @@ async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSo
             # The engine requires all layers in one archive, or a layer was removed during the transfer.
             await load_archive(engine, saved.read_all())
         await _remove_partial_images(engine, saved)
+
+
+def uses_containerd_store(info: Mapping[str, Any]) -> bool:
+    """Return whether an engine keeps its images in containerd, given its `docker info` data."""
+    return ["driver-type", "io.containerd.snapshotter.v1"] in (info.get("DriverStatus") or ())
 
 
 async def _download(archive: IO[bytes], source: ImageSource, image: str) -> None:

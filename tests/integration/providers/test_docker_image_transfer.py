@@ -125,7 +125,7 @@ def _partial_images(transfer: Transfer) -> list[str]:
 def build_and_export(client: docker.APIClient, image: str) -> list[bytes]:
     """Build, export and remove an image. Its last layer duplicates the first, so the archive holds it once."""
     files = {name: secrets.token_bytes(LAYER_BYTES) for name in ("one", "two")}
-    files["Dockerfile"] = f"FROM {IMAGE}\nCOPY one /one\nCOPY two /two\nCOPY one /one\n".encode()
+    files["Dockerfile"] = f"FROM {IMAGE}\nCOPY one /file\nCOPY two /file\nCOPY one /file\n".encode()
     messages = list(client.build(fileobj=_tar(files), custom_context=True, tag=image, rm=True, decode=True))
     assert not any("error" in line for line in messages), messages
     chunks = list(client.get_image(image))
