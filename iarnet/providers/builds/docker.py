@@ -46,6 +46,7 @@ from iarnet.providers.docker_engine.image_ownership import (
     BORROWED_IMAGE_PREFIX,
     BUILDER_LABEL,
     describe_engine_image,
+    list_registry_digests,
     pin_engine_image,
 )
 from iarnet.providers.docker_engine.registries import (
@@ -194,7 +195,7 @@ class DockerBuilder:
     async def has_image_for(self, image: str, architecture: str) -> bool:
         """Return whether the build engine has the image, unless it pulled it for another architecture."""
         found = await self._inspect(image)
-        return found is not None and (found["Architecture"] == architecture or not found.get("RepoDigests"))
+        return found is not None and (found["Architecture"] == architecture or not list_registry_digests(found))
 
     async def list_architectures(self, image: str) -> tuple[str, ...]:
         """Return the architectures that the build engine or the image's registry has; none if unknown."""

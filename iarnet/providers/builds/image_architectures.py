@@ -9,6 +9,7 @@ from iarnet.errors import IarnetError
 from iarnet.models.image import is_image_name
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.providers.docker_engine.client import DockerEngineClient, EngineAddress, connect_docker_engine
+from iarnet.providers.docker_engine.image_ownership import list_registry_digests
 from iarnet.providers.docker_engine.registries import CredentialLookup, inspect_distribution, require_allowed_registry
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
@@ -45,7 +46,7 @@ class ImageArchitectures:
                 if local:
                     found.add(local["Architecture"])
                 # A registry's image with the name of one that was built here is another image.
-                if not local or local.get("RepoDigests"):
+                if not local or list_registry_digests(local):
                     found |= await self._ask_registry(engine, image)
         return tuple(sorted(found - {""}))
 

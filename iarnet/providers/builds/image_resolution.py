@@ -20,7 +20,11 @@ from iarnet.providers.builds.build_log import BuildLog
 from iarnet.providers.builds.dockerfile_compat import AdaptedDockerfile, ImageUse, ResolvedImage, list_trigger_images
 from iarnet.providers.builds.errors import base_image_error, dockerfile_location
 from iarnet.providers.docker_engine.client import DockerEngineClient
-from iarnet.providers.docker_engine.image_ownership import find_image_access_problem, pin_engine_image
+from iarnet.providers.docker_engine.image_ownership import (
+    find_image_access_problem,
+    list_registry_digests,
+    pin_engine_image,
+)
 from iarnet.providers.docker_engine.registries import (
     CredentialLookup,
     PullCheck,
@@ -116,7 +120,7 @@ class ImageResolver:
                 raise ImageUnavailable(f"The peer does not have the image for {platform}.")
             return reference, pinned
         image = await self._inspect(use.name)
-        if image and image.get("RepoDigests"):
+        if image and list_registry_digests(image):
             await self._check_pull(use.name, self._request.project)
         if (
             self._request.pull

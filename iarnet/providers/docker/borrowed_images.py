@@ -35,6 +35,7 @@ from iarnet.providers.docker_engine.image_ownership import (
     BORROWED_IMAGE_PREFIX,
     describe_engine_image,
     find_image_access_problem,
+    list_registry_digests,
 )
 from iarnet.providers.docker_engine.raw_requests import send_engine_request
 from iarnet.providers.docker_engine.registries import push_image, require_allowed_registry
@@ -321,7 +322,7 @@ class BorrowedImages:
         async with self.lock_name(image):
             if await self._engine.has_image(image):
                 found = await self._inspect_own(image)
-                if not (found and found.get("RepoDigests") and await self._is_public(image)):
+                if not (found and list_registry_digests(found) and await self._is_public(image)):
                     raise self._unavailable_error(image)
                 await self._add_tag(image, image)
                 return

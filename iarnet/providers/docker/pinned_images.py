@@ -11,6 +11,7 @@ from iarnet.providers.capabilities import can_supply_image
 from iarnet.providers.docker.image_transfer import transfer_image
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.image_ownership import list_registry_digests
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
 
@@ -32,7 +33,7 @@ class PinnedImages:
                 return found
         # An image that was loaded by hand has no digest to compare, and its engine may not reach the registry.
         tagged = None if pin.id or pin.is_requested else await self._engine.inspect_image(image)
-        return tagged if tagged and not tagged.get("RepoDigests") else None
+        return tagged if tagged and not list_registry_digests(tagged) else None
 
     async def require(self, image: str, pin: ImagePin) -> dict[str, Any]:
         """Inspect a pinned image. Raises `ImageUnavailable`."""

@@ -36,7 +36,7 @@ def describe_engine_image(reference: str, image: Mapping[str, Any] | None) -> Im
     if image is None or _find_reference_problem(reference, image):
         return None
     config = image.get("Config") or {}
-    origins = {parse_image_reference(each).name for each in image.get("RepoDigests") or ()}
+    origins = {parse_image_reference(each).name for each in list_registry_digests(image)}
     return ImageDescription(
         id=image["Id"],
         architecture=image["Architecture"],
@@ -49,9 +49,21 @@ def describe_engine_image(reference: str, image: Mapping[str, Any] | None) -> Im
 def pin_engine_image(reference: str, image: Mapping[str, Any]) -> ImagePin:
     """Return the pin of an image from its `docker inspect` data, with its digest in the reference's repository."""
     name = parse_image_reference(reference).name
-    origins = map(parse_image_reference, image.get("RepoDigests") or ())
+    origins = map(parse_image_reference, list_registry_digests(image))
     digests = (each.version for each in origins if each.name == name and each.version.startswith("sha256:"))
     return ImagePin(id=image["Id"], digest=next(digests, ""))
+
+
+def list_registry_digests(image: Mapping[str, Any]) -> list[str]:
+    """Return the `NAME@DIGEST` references in an image's `docker inspect` data; none if it was built or loaded.
+
+    The containerd image store reports a digest for every image. There, BuildKit and `docker load` annotate the
+    descriptor and the legacy builder records a parent, whereas a pull does neither (observed on Engine 28.5).
+    """
+    descriptor = image.get("Descriptor")
+    if descriptor and (descriptor.get("annotations") or image.get("Parent")):
+        return []
+    return list(image.get("RepoDigests") or ())
 
 
 def _find_reference_problem(reference: str, image: Mapping[str, Any]) -> str:

@@ -96,7 +96,9 @@ async def test_a_built_image_is_referenced_by_digest_and_then_needs_no_builder(
     assert pushed.docker_config == format_docker_config(registry.credential)
     assert pushed.docker_config not in repr(pushed)
     assert shop.images() == [image]
-    assert not shop.engine.inspect_image(image)["RepoDigests"]
+    found = shop.engine.inspect_image(image)
+    # The containerd image store lists every image under its own name and ID.
+    assert set(found["RepoDigests"]) <= {f"iarnet/{shop.app}@{found['Id']}"}
 
     restarted = create_images(credentials, prefix)
     await restarted.ensure(image, None, architecture)
