@@ -1,19 +1,23 @@
 """Changes to network interfaces on an engine's host and in its containers. Message format: rtnetlink(7)."""
 
+import asyncio
 import os
 import socket
 import struct
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from iarnet.errors import ImageUnavailable, ProviderError
+from iarnet.errors import Conflict, ImageUnavailable, ProviderError
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 _SCRIPT = Path(__file__).with_name("netlink.pl").read_text()
 _CONTAINER_TIMEOUT_S = 60
+_ABANDONED_AFTER_S = 10.0
+_POLL_INTERVAL_S = 0.1
 
 _REQUEST_ACK = 0x1 | 0x4
 _REPLACE_CREATE = 0x100 | 0x400
@@ -62,7 +66,7 @@ class NetlinkClient:
     """Sends requests on one engine's host.
 
     The node sends them itself if it may. Otherwise a short-lived helper container of `image`, which must contain
-    Perl, sends them. Callers name that container, and serialize their calls for one name.
+    Perl, sends them. Callers name that container, and calls with the same name take turns.
     """
 
     def __init__(self, engine: DockerEngineClient, images: ImageFetcher, owner: str, image: str) -> None:
@@ -98,17 +102,13 @@ class NetlinkClient:
 
     async def _run_helper(self, name: str, change: NetlinkChange, network: str) -> str:
         await self._ensure_image(change.purpose)
-        body = self._build_container_config(change, network)
-        await self.remove_helper(name)
-        await self._engine.call(
-            lambda c: c.create_container_from_config(body, name=name)  # type: ignore[no-untyped-call]
-        )
+        id = await self._create_helper(name, self._build_container_config(change, network))
         try:
-            await self._engine.call(lambda c: c.start(name))
-            status = (await self._engine.query(lambda c: c.wait(name, timeout=_CONTAINER_TIMEOUT_S)))["StatusCode"]
-            output: str = (await self._engine.query(lambda c: c.logs(name))).decode(errors="replace").strip()
+            await self._engine.call(lambda c: c.start(id))
+            status = (await self._engine.query(lambda c: c.wait(id, timeout=_CONTAINER_TIMEOUT_S)))["StatusCode"]
+            output: str = (await self._engine.query(lambda c: c.logs(id))).decode(errors="replace").strip()
         finally:
-            await self.remove_helper(name)
+            await self.remove_helper(id)
         if status:
             raise ProviderError(
                 f"Cannot {change.purpose}: {output}",
@@ -117,6 +117,25 @@ class NetlinkClient:
                 "load the modules sch_tbf, sch_ingress and cls_bpf for bandwidth limits and firewall rules.",
             )
         return output
+
+    async def _create_helper(self, name: str, body: dict[str, Any]) -> str:
+        """Return the ID of a new helper, after waiting for that of another process or removing an abandoned one."""
+        clock = asyncio.get_running_loop().time
+        deadline, first_seen = clock() + _CONTAINER_TIMEOUT_S, dict[str, float]()
+        while True:
+            try:
+                created = await self._engine.call(
+                    lambda c: c.create_container_from_config(body, name=name)  # type: ignore[no-untyped-call]
+                )
+                return str(created["Id"])
+            except Conflict:
+                if clock() > deadline:
+                    raise
+            holder = await self._engine.inspect_container(name)
+            if holder and clock() - first_seen.setdefault(holder["Id"], clock()) > _ABANDONED_AFTER_S:
+                with suppress(Conflict):  # its removal is in progress
+                    await self.remove_helper(holder["Id"])
+            await asyncio.sleep(_POLL_INTERVAL_S)
 
     async def _ensure_image(self, purpose: str) -> None:
         try:
