@@ -1,6 +1,7 @@
 """Connections to a Docker engine over a Unix socket, TCP with TLS, or SSH."""
 
 import socket
+import ssl
 import threading
 from dataclasses import dataclass
 from pathlib import Path
@@ -45,6 +46,14 @@ class TlsFiles:
     ca: Path
     cert: Path
     key: Path
+
+    def create_context(self) -> ssl.SSLContext:
+        """Return a client context that verifies the engine's chain and host name. Raises `OSError`."""
+        context = ssl.create_default_context(cafile=self.ca)
+        # The default from Python 3.13 on. It rejects a CA without a key usage, which Docker's instructions produce.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.load_cert_chain(self.cert, self.key)
+        return context
 
 
 class DockerEngineConnection:
@@ -112,7 +121,9 @@ class DockerEngineConnection:
         client.trust_env = False
         client.mount(
             client.base_url,
-            _KeepaliveAdapter() if url.startswith("tcp:") else _PooledUnixAdapter(urlsplit(url).path, timeout_s),
+            _KeepaliveAdapter(self.tls)
+            if url.startswith("tcp:")
+            else _PooledUnixAdapter(urlsplit(url).path, timeout_s),
         )
         return client
 
@@ -126,7 +137,17 @@ class DockerEngineConnection:
 class _KeepaliveAdapter(HTTPAdapter):
     """Enables TCP keepalive: the event stream has no timeout and can be idle for days."""
 
+    def __init__(self, tls: TlsFiles | None) -> None:
+        self._tls = tls
+        super().__init__()
+
+    def cert_verify(self, conn: Any, url: str, verify: Any, cert: Any) -> None:
+        # The context has the files. urllib3 would load them into it again while other threads are using it.
+        conn.ca_certs = conn.cert_file = conn.key_file = None
+
     def init_poolmanager(self, *args: Any, **kwargs: Any) -> None:
+        if self._tls:
+            kwargs["ssl_context"] = self._tls.create_context()
         super().init_poolmanager(
             *args, **kwargs, socket_options=[*HTTPConnection.default_socket_options, *KEEPALIVE_OPTIONS]
         )

@@ -1,7 +1,6 @@
 """Engine API requests that turn their connection into a two-way stream."""
 
 import asyncio
-import ssl
 from collections.abc import Iterable
 
 from iarnet.errors import ProviderError
@@ -50,11 +49,6 @@ async def _connect(connection: DockerEngineConnection) -> tuple[asyncio.StreamRe
 
 async def _start_tls(writer: asyncio.StreamWriter, connection: DockerEngineConnection) -> None:
     if connection.tls:
-        await writer.start_tls(await asyncio.to_thread(_tls_context, connection), server_hostname=connection.host)
-
-
-def _tls_context(connection: DockerEngineConnection) -> ssl.SSLContext:
-    assert connection.tls
-    context = ssl.create_default_context(cafile=str(connection.tls.ca))
-    context.load_cert_chain(connection.tls.cert, connection.tls.key)
-    return context
+        await writer.start_tls(
+            await asyncio.to_thread(connection.tls.create_context), server_hostname=connection.host
+        )

@@ -41,7 +41,7 @@ async def _by_socket(engine: str, directory: Path) -> AsyncIterator[EngineAccess
 
 @asynccontextmanager
 async def _by_tls(engine: str, directory: Path) -> AsyncIterator[EngineAccess]:
-    authority, server_directory = CertificateAuthority(), directory / "served"
+    authority, server_directory = CertificateAuthority(is_strict=False), directory / "served"
     server_directory.mkdir()
     certificate, key = authority.issue("node")
     files = TlsFiles(directory / "ca.pem", directory / "cert.pem", directory / "key.pem")

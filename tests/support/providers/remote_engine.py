@@ -16,17 +16,19 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from tests.support.providers.sshd import Sshd, make_key
+from tests.support.traffic.certificate_signer import add_strict_extensions
 
 _READ_BYTES = 1 << 16
 
 
 class CertificateAuthority:
-    """A certificate authority for one test."""
+    """A certificate authority for one test. Unless `is_strict`, it omits extensions, as those of engines do."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_strict: bool = True) -> None:
+        self._is_strict = is_strict
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test authority")])
-        self._certificate = _certificate(self._name, self._name, self._key, self._key, authority=True)
+        self._certificate = _certificate(self._name, self._name, self._key, self._key, is_strict=is_strict)
 
     @property
     def pem(self) -> str:
@@ -36,7 +38,7 @@ class CertificateAuthority:
         """Return a certificate and private key for 127.0.0.1."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
-        certificate = _certificate(subject, self._name, key, self._key, authority=False)
+        certificate = _certificate(subject, self._name, key, self._key, is_strict=self._is_strict)
         private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
         return certificate.public_bytes(Encoding.PEM).decode(), private.decode()
 
@@ -47,7 +49,7 @@ def _certificate(
     key: ec.EllipticCurvePrivateKey,
     signer: ec.EllipticCurvePrivateKey,
     *,
-    authority: bool,
+    is_strict: bool,
 ) -> x509.Certificate:
     now = datetime.now(UTC)
     builder = (
@@ -58,10 +60,10 @@ def _certificate(
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - timedelta(days=1))
         .not_valid_after(now + timedelta(days=1))
-        .add_extension(x509.BasicConstraints(ca=authority, path_length=None), critical=True)
+        .add_extension(x509.BasicConstraints(ca=key is signer, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))]), critical=False)
     )
-    return builder.sign(signer, hashes.SHA256())
+    return (add_strict_extensions(builder, key, signer) if is_strict else builder).sign(signer, hashes.SHA256())
 
 
 def mutual_tls(authority: CertificateAuthority, directory: Path) -> ssl.SSLContext:

@@ -20,6 +20,7 @@ class Signer:
         self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "an authority for tests")])
         builder = _build_certificate(self._name, self._name, self._key.public_key(), days=3650)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        builder = add_strict_extensions(builder, self._key, self._key)
         self.pem = builder.sign(self._key, SHA256()).public_bytes(Encoding.PEM).decode()
 
     def sign(self, *hosts: str, days: int = 90, begins_in_days: int = 0) -> tuple[str, str]:
@@ -29,6 +30,7 @@ class Signer:
         builder = _build_certificate(
             x509.Name([]), self._name, key.public_key(), days=days, begins_in_days=begins_in_days
         )
+        builder = add_strict_extensions(builder, key, self._key)
         chain = builder.add_extension(names, critical=True).sign(self._key, SHA256())
         pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
         return chain.public_bytes(Encoding.PEM).decode(), pem.decode()
@@ -39,6 +41,18 @@ class Signer:
         if protocols:
             context.set_alpn_protocols(list(protocols))
         return context
+
+
+def add_strict_extensions(
+    builder: x509.CertificateBuilder, key: ec.EllipticCurvePrivateKey, signer: ec.EllipticCurvePrivateKey
+) -> x509.CertificateBuilder:
+    """Add the extensions of RFC 5280 that Python 3.13 and later require. A self-signed certificate is a CA's."""
+    usage = x509.KeyUsage(True, False, False, False, False, key is signer, False, False, False)
+    return (
+        builder.add_extension(usage, critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False)
+    )
 
 
 def _build_certificate(
