@@ -1,5 +1,6 @@
 """Instances are healed while a deployment builds their successors."""
 
+import os
 import secrets
 from collections.abc import Iterator
 from contextlib import suppress
@@ -20,8 +21,11 @@ from tests.support.providers.docker_engine import IMAGE, sweeping_client
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 WEB = "  web: {kind: web, build: {context: .}, ports: [8080], publish: true, health: {type: tcp}%s}\n"
+# The last step runs as the user of the tests, who can then reach its files through /proc.
 DOCKERFILE = f"""FROM {IMAGE}
-RUN mkdir /www && echo %s > /www/index.html && %s
+RUN mkdir -m 777 /www
+USER {os.getuid()}:{os.getgid()}
+RUN echo %s > /www/index.html && %s
 CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]
 """
 
