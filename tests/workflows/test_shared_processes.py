@@ -12,7 +12,8 @@ from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.models.network import Member
 from iarnet.models.provider import ProviderState
 from iarnet.models.workload import TASK_APP
-from tests.support.providers.process_harness import process_harness
+from tests.conftest import skip_missing
+from tests.support.providers.process_harness import process_harness, require_sandbox
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner
 
 pytestmark = pytest.mark.docker
@@ -48,6 +49,8 @@ async def test_owner_refuses_processes_by_default(client: Client, tmp_path: Path
 
 
 async def test_owner_that_shares_processes_accepts_only_tasks(client: Client, tmp_path: Path) -> None:
+    if not require_sandbox().cgroups:
+        skip_missing("a cgroup that this user can manage")
     async with open_scope(client, tmp_path, processes=True) as (_, scope):
         with pytest.raises(ProviderRefused, match="a process that is not a task"):
             await scope.deploy(PROCESS.model_copy(update={"app": "shop"}), {})
