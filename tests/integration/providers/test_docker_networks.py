@@ -20,11 +20,12 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.docker.container_spec import OWNER_LABEL
+from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.network import free_subnets
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from tests.conftest import skip_missing
-from tests.support.providers.docker_engine import exec_output
+from tests.support.providers.docker_engine import IMAGE, exec_output
 from tests.support.providers.provider_harness import (
     PORT,
     TIMEOUT_S,
@@ -159,6 +160,15 @@ async def test_service_addresses_work_until_the_network_is_removed(harness: Dock
         await provider.release(harness.app, 1)
     assert not _has_route(network)
     assert harness.client.containers(all=True, filters={"label": f"{OWNER_LABEL}={harness.owner}"}) == []
+
+
+async def test_abandoned_helper_is_replaced(harness: DockerHarness) -> None:
+    name = DockerNames(harness.owner).route_container(harness.app)
+    harness.client.create_container(IMAGE, name=name, labels={OWNER_LABEL: harness.owner})
+    async with relay(harness.url) as engine:
+        provider = harness.connected(DockerEngineConnection(f"tcp://127.0.0.1:{engine.port}"))
+        assert _has_route(await provider.ensure_network(harness.app, 2))
+    assert harness.client.containers(all=True, filters={"name": name}) == []
 
 
 async def test_unprivileged_node_adds_service_addresses(harness: DockerHarness) -> None:
