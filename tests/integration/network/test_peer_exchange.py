@@ -4,7 +4,7 @@ import asyncio
 import random
 import tracemalloc
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, closing
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -299,7 +299,7 @@ async def test_large_messages_are_compressed_on_one_connection(start: Start, sta
         upstream_reader, upstream_writer = await asyncio.open_connection(*b.address.split(":"))
         await asyncio.gather(copy(reader, upstream_writer), copy(upstream_reader, writer), return_exceptions=True)
 
-    proxy = await stack.enter_async_context(await asyncio.start_server(relay, "127.0.0.1"))
+    proxy = stack.enter_context(closing(await asyncio.start_server(relay, "127.0.0.1")))
     address = f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
     for _ in range(2):
         peer = await a.exchange.add_peer(address)

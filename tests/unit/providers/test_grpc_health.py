@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import closing
 
 import pytest
 
@@ -80,6 +81,6 @@ async def test_closed_port_and_other_protocol_are_not_ready() -> None:
 
 async def test_times_out_on_silent_server() -> None:
     port = free_port()
-    async with await asyncio.start_server(lambda reader, writer: None, "127.0.0.1", port):
+    with closing(await asyncio.start_server(lambda reader, writer: None, "127.0.0.1", port)):
         result = await probe_grpc(HealthCheck(type="grpc", timeout_s=0.3), "127.0.0.1", port)
     assert not result.ready

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -107,10 +107,8 @@ async def test_misbehaving_server_is_logged_and_affects_no_other_source(
 @isolated
 async def test_silent_server_times_out(logs: Logs) -> None:
     connections: list[asyncio.StreamWriter] = []
-    async with (
-        await asyncio.start_server(lambda _, writer: connections.append(writer), "127.0.0.1", 8500),
-        run_node("a", "10.0.0.1:1", method="consul"),
-    ):
-        await eventually(lambda: len(list_events(logs, "warning")) == 2)
+    with closing(await asyncio.start_server(lambda _, writer: connections.append(writer), "127.0.0.1", 8500)):
+        async with run_node("a", "10.0.0.1:1", method="consul"):
+            await eventually(lambda: len(list_events(logs, "warning")) == 2)
     assert ["did not respond in time" in w["problem"] for w in list_events(logs, "warning", "retrying")] == [True] * 2
     assert list_events(logs, "warning", "deregistration failed")
