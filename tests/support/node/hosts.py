@@ -1,5 +1,6 @@
 """Hosts in network namespaces (see `tools/cluster/hosts.py`), and nodes that run on them."""
 
+import os
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -21,6 +22,8 @@ __all__ = ["Host", "HostedNode", "Internet", "create_internet"]
 @contextmanager
 def create_internet() -> Iterator[Internet]:
     """Yield an empty network. Skips without root, iproute2 and iptables, except in CI."""
+    if os.geteuid() != 0:
+        skip_missing("permission to create network namespaces (root)")
     if not all(map(shutil.which, ("ip", "iptables", "sysctl"))):
         skip_missing("iproute2, iptables or procps")
     with ExitStack() as stack:

@@ -20,7 +20,7 @@ def create_device(
     try:
         os.mknod(directory / id, stat.S_IFCHR | 0o666, Path(os.devnull).stat().st_rdev)
     except PermissionError:
-        skip_missing("creating a character device requires root")
+        skip_missing("permission to create a character device (root)")
     return {"id": id, "kind": kind, "model": model, "memory": memory, "paths": [str(directory / id)]}
 
 
