@@ -23,6 +23,7 @@ from iarnet.models.resources import MIB
 from iarnet.models.sharing import ImagePolicy
 from iarnet.providers.docker.borrowed_images import name_borrowed_image, name_borrower_repository
 from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
+from iarnet.providers.docker.image_transfer import uses_containerd_store
 from iarnet.providers.peer.provider import PeerProvider
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from tests.integration.providers.test_docker_image_transfer import build_and_export
@@ -45,6 +46,16 @@ class Lender:
     second: PeerProvider
     sent: list[int] = field(default_factory=list)
     fail_at: int | None = None
+
+    @property
+    def uses_containerd(self) -> bool:
+        """Whether the engine needs all layers in one archive (decision 0029), and keeps them packed and unpacked."""
+        return uses_containerd_store(self.harness.client.info())
+
+    @property
+    def layer_room(self) -> int:
+        """The bytes that suffice for one layer, but not for two."""
+        return (3 if self.uses_containerd else 2) * MIB
 
     def set_policy(self, *shared: str, storage_bytes: int = 1 << 30) -> None:
         """Change what the first borrower may have."""
@@ -96,7 +107,7 @@ async def test_interrupted_transfer_resumes_after_the_last_layer(lender: Lender)
     lender.first.connection.set_problem("")
     assert await lender.first.list_image_volume_paths(NAME) is None
     await lender.first.ensure_image(NAME, source)
-    assert lender.sent == [0, 1, 1, 2]
+    assert lender.sent == ([0, 1, 1, 0, 2] if lender.uses_containerd else [0, 1, 1, 2])
     assert await lender.first.list_image_volume_paths(NAME) == []
 
 
@@ -107,7 +118,7 @@ async def test_sends_only_missing_layers(lender: Lender) -> None:
     await lender.first.ensure_image(
         "iarnet-test/sent:2", create_source([*base, create_layer()], "iarnet-test/sent:2")
     )
-    assert lender.sent == [0, 1, 2]
+    assert lender.sent == ([0, 1, 2, 0, 1] if lender.uses_containerd else [0, 1, 2])
 
 
 async def test_shared_image_is_not_exported(lender: Lender) -> None:
@@ -153,9 +164,8 @@ async def test_limit_removes_unused_images_and_refuses_what_does_not_fit(lender:
     await lender.first.ensure_image(running, SingleImageSource(running, chunks))
     instance = await lender.first.deploy(instance_spec(lender.harness, image=running, owner=BORROWER))
     tag = name_borrowed_image(lender.harness.owner, running)
-    lender.set_policy(
-        storage_bytes=(await asyncio.to_thread(lender.harness.client.inspect_image, tag))["Size"] + 2 * MIB
-    )
+    (listed,) = await asyncio.to_thread(lender.harness.client.images, tag)
+    lender.set_policy(storage_bytes=listed["Size"] + lender.layer_room)
 
     for name in ("iarnet-test/old:1", "iarnet-test/new:1"):
         await lender.first.ensure_image(name, create_source([create_layer()], name))
@@ -170,12 +180,12 @@ async def test_limit_removes_unused_images_and_refuses_what_does_not_fit(lender:
 
 
 async def test_limit_counts_layers_that_are_not_sent(lender: Lender) -> None:
-    lender.set_policy(storage_bytes=2 * MIB)
+    lender.set_policy(storage_bytes=lender.layer_room)
     base = create_layer()
     await lender.first.ensure_image("iarnet-test/base:1", create_source([base], "iarnet-test/base:1"))
     with pytest.raises(InsufficientCapacity, match="exceeds the limit on images per peer"):
         await lender.first.ensure_image(NAME, create_source([base, create_layer()]))
-    assert (lender.sent, await lender.count_tags()) == ([0, 1], 1)
+    assert (lender.sent, await lender.count_tags()) == ([0, 1, 0] if lender.uses_containerd else [0, 1], 1)
 
 
 async def test_layer_that_the_engine_would_decompress_is_refused(lender: Lender) -> None:
@@ -273,7 +283,8 @@ async def test_runs_an_image_that_an_engine_exported(lender: Lender) -> None:
     source = SingleImageSource(image, await asyncio.to_thread(build_and_export, lender.harness.client, image))
     lender.set_policy(IMAGE)
     await lender.first.ensure_image(image, source)
-    assert len(lender.sent) == 3, "the engine has the layers of the base image"
+    base = lender.harness.client.inspect_image(IMAGE)["RootFS"]["Layers"] if lender.uses_containerd else ()
+    assert len(lender.sent) == 3 + len(base), "the engine has the layers of the base image"
     instance = await lender.first.deploy(instance_spec(lender.harness, image=image, owner=BORROWER))
     assert (instance.state, instance.image) == ("running", image)
     assert await asyncio.to_thread(lender.harness.client.images, image) == []

@@ -18,6 +18,7 @@ import pytest
 from iarnet.errors import ImageUnavailable, ProviderUnavailable
 from iarnet.providers.base import Provider
 from iarnet.providers.docker.image_archive import TRANSFER_LABEL, ImageArchive
+from iarnet.providers.docker.image_transfer import uses_containerd_store
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.support.providers.engine_access import open_engine_access
 from tests.support.providers.provider_harness import DockerHarness, SingleImageSource, docker_harness, instance_spec
@@ -41,6 +42,13 @@ class Transfer:
     provider: Provider
     image: str
     source: SingleImageSource
+    archive_bytes: int
+
+    def assert_sent(self, layers: int) -> None:
+        """Check the bytes sent. The containerd image store needs the whole archive (decision 0029)."""
+        is_whole = uses_containerd_store(self.harness.client.info())
+        expected = self.archive_bytes if is_whole else layers * LAYER_BYTES
+        assert expected < self.relay.sent < expected + OVERHEAD_BYTES
 
 
 @pytest.fixture(params=["tls"])
@@ -52,9 +60,16 @@ async def transfer(request: pytest.FixtureRequest) -> AsyncIterator[Transfer]:
         ):
             image = f"iarnet-test/{harness.app}:transferred"
             harness.image_tags.append(image)
-            source = SingleImageSource(image, await asyncio.to_thread(build_and_export, harness.client, image))
+            chunks = await asyncio.to_thread(build_and_export, harness.client, image)
             assert access.relay
-            yield Transfer(harness, access.relay, harness.provider, image, source)
+            yield Transfer(
+                harness,
+                access.relay,
+                harness.provider,
+                image,
+                SingleImageSource(image, chunks),
+                sum(map(len, chunks)),
+            )
 
 
 @pytest.mark.parametrize("transfer", ["tls", "ssh"], indirect=True)
@@ -65,7 +80,7 @@ async def test_resumes_without_resending_layers(transfer: Transfer) -> None:
     transfer.relay.limit = None
     await transfer.relay.start()
     await _resume(transfer)
-    assert (LAYERS - 1) * LAYER_BYTES < transfer.relay.sent < (LAYERS - 1) * LAYER_BYTES + OVERHEAD_BYTES
+    transfer.assert_sent(LAYERS - 1)
     instance = await transfer.provider.deploy(instance_spec(transfer.harness, image=transfer.image))
     assert instance.state == "running"
     assert _partial_images(transfer) == []
@@ -73,13 +88,13 @@ async def test_resumes_without_resending_layers(transfer: Transfer) -> None:
 
 async def test_skips_layers_that_the_engine_has(transfer: Transfer) -> None:
     await transfer.provider.ensure_image(transfer.image, transfer.source)
-    assert LAYERS * LAYER_BYTES < transfer.relay.sent < LAYERS * LAYER_BYTES + OVERHEAD_BYTES
+    transfer.assert_sent(LAYERS)
     again = f"iarnet-test/{transfer.harness.app}:again"
     transfer.harness.image_tags.append(again)
     chunks = await asyncio.to_thread(_export_as, transfer.harness.client, transfer.image, again)
     transfer.relay.sent = 0
     await transfer.provider.ensure_image(again, SingleImageSource(again, chunks))
-    assert transfer.relay.sent < OVERHEAD_BYTES
+    transfer.assert_sent(0)
     assert _partial_images(transfer) == []
 
 
