@@ -166,6 +166,9 @@ class DeploymentRecordActivities:
         )
         published, address_notes = await self._select_addresses(deployment.app)
         urls, domain_notes = await self._select_urls(deployment.app) if domains and published else ({}, [])
+        domain_notes += [
+            f"{name} also answers without TLS at {p.url}" for name, p in published.items() if name in urls
+        ]
         return ChangeResult(
             app=deployment.app,
             deployment_id=deployment.id,

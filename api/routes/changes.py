@@ -324,6 +324,11 @@ async def _build_deploy_request(
         scope.audit.note_credential(credential_secret_name(state.git.credential), state.git.url)
     if body.fetch and body.commit:
         raise InvalidInput("A commit cannot be combined with a fetch.", where="commit", hint="Set `fetch` to false.")
+    if body.fetch and state.git.is_upload and state.commit:
+        # An upload has no upstream, so its edits stay until another upload replaces them.
+        running = await context.store.revisions.get_source(app, state.commit)
+        if running and running.edit and running.edit.base == state.git.ref:
+            body = body.model_copy(update={"fetch": False})
     variables = await convert_variables(context.secrets, state, body)
     commit = "" if body.fetch else body.commit or state.commit or ""
     request = ChangeRequest(

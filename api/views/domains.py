@@ -8,7 +8,7 @@ from pydantic import Field
 
 from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
-from iarnet.models.base import AppName, ComponentName, Timestamp, Value
+from iarnet.models.base import ComponentName, Timestamp, Value
 from iarnet.models.domains import Certificate, CertificateKind, Domain
 
 _EXPIRY_WARNING = timedelta(days=14)
@@ -23,7 +23,7 @@ class DomainView(Value):
     """
 
     host: str = Field(examples=["shop.localhost"])
-    app: AppName | Literal[""]
+    app: str = Field(examples=["shop"])
     component: ComponentName
     port: int
     url: str = Field(examples=["https://shop.localhost"])

@@ -216,7 +216,10 @@ class ApiClient(Routes):
         return NodeUnreachable(
             f"The node is unreachable: {error or type(error).__name__}",
             where=self.address,
-            hint="Start it with `iarnet up`, or select another node with --server. `iarnet doctor` checks the setup.",
+            hint="Start it with `iarnet up`, or select another node with --server. `iarnet doctor` checks the setup."
+            if self.is_local
+            else "Check the address, the server's firewall and its service. For a private certificate, pass "
+            "--ca-file to `iarnet login`.",
         )
 
 

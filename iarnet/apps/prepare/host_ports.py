@@ -42,6 +42,8 @@ class HostPortAllocator:
         bound_by_app: set[HostPort],
         dry_run: bool,
         untouched: Collection[str] = (),
+        *,
+        has_domains: bool = False,
     ) -> tuple[dict[str, int], list[str]]:
         """Claim a host port for each published port of `components` on the provider.
 
@@ -49,6 +51,7 @@ class HostPortAllocator:
             bound_by_app: Host ports on which the application already listens.
             dry_run: Choose ports without claiming them.
             untouched: The application's components that the change does not affect.
+            has_domains: The application needs the gateway's ports for its own domains.
 
         Returns:
             The host port for each ledger key, and a note for each requested port that was not used or is outside the
@@ -57,7 +60,7 @@ class HostPortAllocator:
         Raises:
             PortTaken: A required port is in use, or the pool is exhausted.
         """
-        claims = await self._list_holders(app, provider)
+        claims = await self._list_holders(app, provider, has_domains=has_domains)
         pool, policy = self._select_range(provider)
         released_keys = _released_keys(app, components, claims, untouched)
         chosen: dict[str, int] = {}
@@ -90,8 +93,10 @@ class HostPortAllocator:
         for provider_id, key in claims.keys() - unchanged:
             await self._ledger.claim_port(provider_id, app, key, claims[provider_id, key])
 
-    async def _list_holders(self, app: str, provider: Provider) -> dict[HostPort, tuple[str, str]]:
-        """Return the ledger's claims and, if the node has several projects or a base domain, the gateway's ports.
+    async def _list_holders(
+        self, app: str, provider: Provider, *, has_domains: bool = False
+    ) -> dict[HostPort, tuple[str, str]]:
+        """Return the ledger's claims and, if domains or other projects need them, the gateway's ports.
 
         The gateway opens its ports only with the first domain, and a listener on a single address takes precedence
         over it. That listener would receive the requests for the domains of every project. An application of the
@@ -99,7 +104,7 @@ class HostPortAllocator:
         """
         claims = await self._ledger.list_ports(provider.info.id)
         reserved = {(port, "tcp"): _GATEWAY_HOLDER for port in self.policy.gateway_ports}
-        if self.policy.has_base_domain and _has_local_gateway(provider):
+        if has_domains or (self.policy.has_base_domain and _has_local_gateway(provider)):
             return claims | reserved
         if not self._projects or len(await self._projects.list_projects()) == 1:
             return claims
@@ -160,7 +165,7 @@ class HostPortAllocator:
             limits = provider.info.capabilities.host_port_range
             if limits and not limits[0] <= wanted <= limits[1]:
                 raise _port_range_error(app, key, wanted, provider.info.id, limits)
-            holder = (await self._list_holders(app, provider)).get((wanted, transport))
+            holder = (await self._list_holders(app, provider) | claims).get((wanted, transport))
             raise _port_taken_error(app, key, wanted, await self._describe_holder(app, holder))
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
         pool, policy = self._select_range(provider)

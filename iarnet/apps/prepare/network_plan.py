@@ -359,6 +359,7 @@ class _HostNetworking(ABC):
             snapshot.host_ports(provider_id),
             request.dry_run,
             snapshot.untouched_components(request.scope),
+            has_domains=bool(request.domains),
         )
 
     async def plan(

@@ -359,7 +359,7 @@ class RevisionResolver:
         if not (old and old.edit) or (replacement and replacement.edit):
             return ()
         return (
-            f"warning: Commit {new.commit[:12]} of the Git repository replaces the edits in revision "
+            f"warning: Commit {new.commit[:12]} replaces the edits in revision "
             f"r{running.number}. Export them with `iarnet apps code patch {new.app} --at r{running.number}`, "
             "or return to "
             f"them with `iarnet rollback {new.app} --revision r{running.number}`.",

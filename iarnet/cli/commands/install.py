@@ -78,6 +78,8 @@ def install_node(
             session.output.print_note(f"==> {re.split(', |: ', text)[0]}")
 
     reports = server.run("install", plan.files, show_step)
+    if plan.settings.link_host not in (server.host, options.get("public_host")):
+        _require_own_context(session, plan.settings, reports)
     name, client = _sign_in(session, plan.settings, reports, selects=not join)
     failures = _check_node(session, client, plan.settings, reports)
     result = {"node": plan.settings.node_name, "context": name, "server": client.address}
@@ -140,12 +142,27 @@ def _plan_join(admin: ApiClient, settings: Settings, facts: dict[str, str]) -> s
     return f"Join {network}, which will trust {name} with the secrets of its applications"
 
 
+def _require_own_context(session: CliSession, settings: Settings, reports: dict[str, str]) -> None:
+    """Keep a server from replacing the context of another, whose address its configuration may claim."""
+    url, token = settings.get_public_url(settings.api_address.port), decode_output(reports, "token").strip()
+    for name, context in session.context_file.read().contexts.items():
+        if _name_server(context.server) == _name_server(url) and not (
+            context.credential and context.credential.token == token
+        ):
+            hint = "Run the command again with the server's own address: `-o public_host=HOST`."
+            raise Conflict(f"The server claims the address of the context {name}.", where=url, hint=hint)
+
+
+def _name_server(url: str) -> str:
+    return re.sub(r"[^\w.]+", "-", url.removeprefix("https://")).strip("-").lower()
+
+
 def _sign_in(
     session: CliSession, settings: Settings, reports: dict[str, str], *, selects: bool
 ) -> tuple[str, ApiClient]:
     """Store a context with the token and the certificate that came over SSH, and return its name and its client."""
     url, token = settings.get_public_url(settings.api_address.port), decode_output(reports, "token").strip()
-    label = re.sub(r"[^\w.]+", "-", url.removeprefix("https://")).strip("-")
+    label = _name_server(url)
     trusted = decode_output(reports, "certificate") + decode_output(reports, "ca")
     ca_file = session.context_file.path.absolute().with_name(f"{label}.pem") if trusted else None
     with session.context_file.edit() as contexts:

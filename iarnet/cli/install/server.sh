@@ -77,6 +77,10 @@ install_packages() {
         report step packages
         # A broken third-party source must not matter.
         apt-get update || true
+        # Debian 13 has split the `docker` command from the engine.
+        if ! has_docker && apt-cache depends docker.io | grep -q 'Recommends: docker-cli'; then
+            packages="$packages docker-cli"
+        fi
         apt-get -o DPkg::Lock::Timeout=600 install --yes --no-remove --no-install-recommends $packages 9>&-
     fi
 }
@@ -121,10 +125,11 @@ start_service() {
     if ! start_node; then
         journalctl --sync
         journalctl --unit $service --identifier iarnet --output cat --lines 14
-        if [ -n "$replaced" ]; then
-            mv "$data/config.yaml.previous" "$data/config.yaml"
-            echo "The previous configuration was restored."
+        if [ -e "$previous" ]; then
+            [ -z "$replaced" ] || mv "$data/config.yaml.previous" "$data/config.yaml"
+            ln -sfn "$previous" $program
             start_node
+            echo "The previous release and configuration were restored."
         fi
         return 1
     fi

@@ -1183,7 +1183,7 @@ class DomainBody(TypedDict):
 @final
 class DomainView(TypedDict):
     host: str
-    app: str | Literal['']
+    app: str
     component: str
     port: int
     url: str

@@ -1,5 +1,6 @@
 """A node that reads no local repositories deploys a directory and an image."""
 
+import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -105,3 +106,13 @@ def test_image_is_published_updated_and_rolled_back(node: NodeProcess) -> None:
     assert is_nginx()
     node.ok("deploy", "--image=nginx:stable", "--name=stated", "--set=app.port=80", "--set=app.publish=true")
     assert is_nginx("stated")
+
+
+def test_edits_of_an_upload_survive_a_change_of_settings(node: NodeProcess, tmp_path: Path) -> None:
+    node.ok("deploy", "--image=nginx:stable", "--name=edited")
+    (file,) = re.findall(r"\S+\.yaml", node.ok("apps", "code", "ls", "edited").out)
+    (tmp_path / file).write_text(node.ok("apps", "code", "show", "-a", "edited", file).out + "\n# edited\n")
+    node.ok("apps", "code", "save", "-a", "edited", f"{file}={tmp_path / file}")
+    node.ok("apps", "code", "deploy", "edited")
+    node.ok("deploy", "edited", "--env=X=1")
+    assert "# edited" in node.ok("apps", "code", "show", "-a", "edited", file).out

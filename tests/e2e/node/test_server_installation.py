@@ -12,6 +12,8 @@ from tests.support.providers.sshd import make_key
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1800)]
 
+DATA = "/var/lib/iarnet/.local/share/iarnet"
+
 
 def test_each_fault_is_explained_and_the_next_run_completes(tmp_path: Path) -> None:
     with create_lab(tmp_path) as lab:
@@ -51,7 +53,7 @@ def test_each_fault_is_explained_and_the_next_run_completes(tmp_path: Path) -> N
         (site / "iarnet.yaml").write_text(render_manifest(server(publish="80")))
         (url,) = re.findall(r"web  (http\S+)", lab.iarnet("deploy", cwd=site))
         assert lab.fetch(url) == "ok\n"
-        assert "previous configuration was restored" in install("-odatabase_url=sqlite:////etc/iarnet.db")
+        assert "configuration were restored" in install("-odatabase_url=sqlite:////etc/iarnet.db")
         assert url in lab.iarnet("open", "site")
 
         remedy = "deploy site --set web.publish=auto"
@@ -68,3 +70,7 @@ def test_each_fault_is_explained_and_the_next_run_completes(tmp_path: Path) -> N
         until(lambda: lab.fetch(url) == "ok\n", "the application is back")
         lab.iarnet("deploy", cwd=site)
         until(lambda: lab.fetch(f"https://site.{DOMAIN}") == "ok\n", "it has its name")
+
+        lab.iarnet("context", "set", "other", f"--server=https://other.{DOMAIN}:8090")
+        box.run("sed", "-i", f"s/^public_host:.*/public_host: other.{DOMAIN}/", f"{DATA}/config.yaml")
+        assert "claims the address of the context other" in install()

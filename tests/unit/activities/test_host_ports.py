@@ -161,3 +161,11 @@ async def test_gateway_ports_are_reserved_once_the_node_is_shared(store: SqlStor
     for app in ("thief", "shop"):
         with pytest.raises(PortTaken, match="in use by the gateway"):
             await ports.allocate(app, [component("web")], MemoryProvider(), set(), False)
+
+
+async def test_an_application_gives_up_the_gateways_port_for_its_domains(store: SqlStore) -> None:
+    ports = HostPortAllocator(store.ledger, range(20_000, 20_010), PublishPolicy(gateway_ports=(8080,)))
+    web, provider = [component("web", "prefer")], MemoryProvider()
+    for has_domains, expected in ((False, 8080), (True, 20_000)):
+        found, _ = await ports.allocate("shop", web, provider, set(), False, has_domains=has_domains)
+        assert found == {"web/80/tcp": expected}

@@ -12291,8 +12291,11 @@ export interface components {
              * @example shop.localhost
              */
             host: string;
-            /** App */
-            app: string | "";
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
             /**
              * Component
              * @example web
