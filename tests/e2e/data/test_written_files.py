@@ -121,7 +121,7 @@ def test_large_files_need_confirmation_and_stay_in_the_container(
     app = f"large-{node.name}"
     source = application(repositories / "large", worker("main", volumes="{store: /store}"))
     node.ok("deploy", source.url, "--name", app)
-    run_script(node, app, "mkdir '/my scans' && truncate -s 2M '/my scans/a'")
+    run_script(node, app, "mkdir '/my scans' && head -c 2097152 /dev/zero >'/my scans/a'")
     before, refused = node.instances(app), node.cli("apps", "stop", app)
     assert "ConfirmationRequired" in refused.err
     assert (node.instances(app), node.api("GET", f"/api/v1/apps/{app}").json()["status"]) == (before, "running")
@@ -129,7 +129,7 @@ def test_large_files_need_confirmation_and_stay_in_the_container(
     node.ok("apps", "start", app)
     assert node.instances(app).keys() == before.keys()
     node.ok("node", "reconcile")
-    run_script(node, app, "mkdir '/my scans' && truncate -s 2M '/my scans/b'")
+    run_script(node, app, "mkdir '/my scans' && head -c 2097152 /dev/zero >'/my scans/b'")
     run_printed(node, run_printed(node, node.cli("env", "set", "-a", app, "MODE=b").err, "retry"))
     assert run_script(node, app, "echo $MODE $(cat '/my scans/'* | wc -c)") == f"b {4 << 20}"
     before_removal = list_saved(node, app)

@@ -55,7 +55,7 @@ class Lender:
     @property
     def layer_room(self) -> int:
         """The bytes that suffice for one layer, but not for two."""
-        return (3 if self.uses_containerd else 2) * MIB
+        return (4 if self.uses_containerd else 2) * MIB
 
     def set_policy(self, *shared: str, storage_bytes: int = 1 << 30) -> None:
         """Change what the first borrower may have."""
