@@ -112,7 +112,7 @@ def test_edits_of_an_upload_survive_a_change_of_settings(node: NodeProcess, tmp_
     node.ok("deploy", "--image=nginx:stable", "--name=edited")
     (file,) = re.findall(r"\S+\.yaml", node.ok("apps", "code", "ls", "edited").out)
     (tmp_path / file).write_text(node.ok("apps", "code", "show", "-a", "edited", file).out + "\n# edited\n")
-    node.ok("apps", "code", "save", "-a", "edited", f"{file}={tmp_path / file}")
+    node.ok("apps", "code", "save", "-a", "edited", "--message=edit", f"{file}={tmp_path / file}")
     node.ok("apps", "code", "deploy", "edited")
     node.ok("deploy", "edited", "--env=X=1")
     assert "# edited" in node.ok("apps", "code", "show", "-a", "edited", file).out
