@@ -128,8 +128,8 @@ def _confirm(session: CliSession, subject: str, steps: list[str], *, yes: bool) 
     confirm_action(session, "Continue?", yes=yes)
 
 
-def _plan_join(admin: ApiClient, settings: Settings, facts: dict[str, str]) -> str:
-    status, name = admin.get("network"), settings.node_name
+def _plan_join(admin_client: ApiClient, settings: Settings, facts: dict[str, str]) -> str:
+    status, name = admin_client.get("network"), settings.node_name
     if status["role"] == "member":
         hint = "Select an admin node with --context."
         raise Conflict(f"{status['name']} is not an admin node of its network.", where="--join", hint=hint)
@@ -228,28 +228,28 @@ def _explain_taken_ports(client: ApiClient, settings: Settings) -> list[str]:
     ]
 
 
-def _join(session: CliSession, node: ApiClient) -> None:
-    admin, own = session.client, node.get("network")
-    network = admin.get("network")
+def _join(session: CliSession, client: ApiClient) -> None:
+    admin_client, own = session.client, client.get("network")
+    network = admin_client.get("network")
     if own["role"] != "none" and own["network_id"] != network["network_id"]:
         hint = "Run `iarnet network leave` in its context first."
         raise Conflict(f"{own['name']} is a member of another network.", where="--join", hint=hint)
     if network["role"] == "none":
-        session.output.print_note(describe_recovery_key(admin.post("network", "init")))
+        session.output.print_note(describe_recovery_key(admin_client.post("network", "init")))
     if own["role"] == "none":
-        body = {"token": admin.post("network", "tokens")["token"], "timeout_s": _JOIN_TIMEOUT_S}
-        node.post("network", "join", body=body, within_s=3 * _JOIN_TIMEOUT_S)
-    admin.patch("network", "access-lists", "trust", body={"add": [own["name"]]})
+        body = {"token": admin_client.post("network", "tokens")["token"], "timeout_s": _JOIN_TIMEOUT_S}
+        client.post("network", "join", body=body, within_s=3 * _JOIN_TIMEOUT_S)
+    admin_client.patch("network", "access-lists", "trust", body={"add": [own["name"]]})
     deadline = time.monotonic() + _JOIN_TIMEOUT_S
-    while own["allow_remote_access"] and not _has_provider(admin, own["node_id"]):
+    while own["allow_remote_access"] and not _has_provider(admin_client, own["node_id"]):
         if time.monotonic() > deadline:
             hint = "Open TCP port 50051 between the nodes, see `iarnet providers ls`, and run the same command again."
             raise NodeUnreachable(f"{own['name']} is a member, but cannot be used yet.", where="--join", hint=hint)
         time.sleep(0.5)
 
 
-def _has_provider(admin: ApiClient, node_id: str) -> bool:
-    providers = admin.get("providers")["providers"]
+def _has_provider(admin_client: ApiClient, node_id: str) -> bool:
+    providers = admin_client.get("providers")["providers"]
     return any(each["info"]["node_id"] == node_id and each["status"] == "active" for each in providers)
 
 

@@ -1,4 +1,4 @@
-"""What an installation will do, given what `server.sh` has found on the server."""
+"""Planning of an installation from the facts that `server.sh` reports."""
 
 import base64
 import socket

@@ -1,8 +1,12 @@
 """The plan of `iarnet node install`, and what it sends."""
 
+import asyncio
 import base64
 import re
+import ssl
 import tomllib
+from contextlib import closing
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -14,6 +18,7 @@ from iarnet.cli.install.package import NodePackage, read_package, select_require
 from iarnet.cli.install.plan import InstallPlan, plan_installation
 from iarnet.cli.install.ssh import SshServer
 from iarnet.errors import IarnetError, InvalidInput
+from iarnet.traffic.certificates.self_signed import ensure_self_signed
 
 ROOT = Path(__file__).parents[3]
 PACKAGE = NodePackage(Path("node.whl"), "0.1.0-abc", {"node.whl": b""})
@@ -90,3 +95,16 @@ def test_a_server_gets_the_dependencies_and_no_test_tools() -> None:
     assert {canonicalize_name(Requirement(each).name) for each in declared} | {"pycparser"} <= first | last
     assert last == {"googleapis-common-protos", "opentelemetry-proto"}
     assert first.isdisjoint({"pytest", "pluggy", "atheris", "mypy", *last})
+
+
+async def test_a_strict_client_can_pin_the_nodes_certificate(tmp_path: Path) -> None:
+    files = tmp_path / "node.crt", tmp_path / "node.key"
+    ensure_self_signed(*files, hosts=["192.0.2.7"], now=datetime.now(UTC))
+    server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.create_default_context(cafile=files[0])
+    server.load_cert_chain(*files)
+    client.verify_flags |= ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN  # the defaults of Python 3.13
+    with closing(await asyncio.start_server(lambda _, w: w.close(), "127.0.0.1", ssl=server)) as listener:
+        address = listener.sockets[0].getsockname()
+        (await asyncio.open_connection(*address, ssl=client, server_hostname="192.0.2.7"))[1].close()
+        with pytest.raises(ssl.SSLCertVerificationError):
+            await asyncio.open_connection(*address, ssl=client, server_hostname="192.0.2.8")

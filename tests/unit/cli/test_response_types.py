@@ -14,6 +14,9 @@ CLI = ROOT / "iarnet/cli"
 # These read local files, the Docker Engine API, or the error of a server that may not be a node.
 OTHER_JSON = {"doctor", "client.py", "task_file.py", "temporal_profile.py"}
 OPTIONAL_KEYS = {
+    "install.py": {"public_host"},
+    "plan.py": {"base_domain"},
+    "ssh.py": {"sudo"},
     "analyze.py": {"compose_files", "env", "secret_env"},
     "backup_policies.py": {"target"},
     "env.py": {"inherited"},
