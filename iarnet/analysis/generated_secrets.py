@@ -28,9 +28,6 @@ _SECTION_PREFIX = re.compile(r"(?:[A-Z0-9]{1,40}_)?(?:APP|AUTH|JWT|SECURITY|SERV
 """A configuration section prefix, as in `SECURITY__JWT_SECRET`."""
 
 
-SAMPLE_KEY = "<generated>"
-"""Stands for the value of a key in a sample file."""
-
 _MIGRATION_FLAGS = ("RUN_MIGRATIONS", "AUTO_MIGRATE", "DB_AUTO_MIGRATE")
 _ALLOWED_HOSTS_ENV = ("ALLOWED_HOSTS", "DJANGO_ALLOWED_HOSTS", "APP_ALLOWED_HOSTS")
 """Lists of the application's own hosts. Other allowlists may restrict the targets of a built-in proxy."""
@@ -109,8 +106,6 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
         for name in _implicit_keys(draft):
             draft.set_default_env(name, "{secret}", f"keys/{to_component_name(name)}")
         for name in {*draft.env_reads, *draft.env}:
-            if draft.env_value(name) == SAMPLE_KEY:
-                del draft.env[name]
             if draft.has_env(f"{name}_FILE"):
                 continue  # Images refuse to start if both NAME and NAME_FILE are set.
             value, key = draft.env_value(name), is_generatable_secret_key(name) or name in signing

@@ -191,8 +191,6 @@ def find_directory_owner(files: RepoFiles, drafts: Sequence[ComponentDraft], dir
         if not draft.facts.get("ports") or find_service_by_image(draft.facts.get("image", "")):
             paths = [path for path in paths if path != "."]
         paths += draft.profile.frontend_dirs if draft.profile else ()
-        if draft.facts.get("framework") == "django" and dirname(directory) == (draft.root or "").removeprefix("."):
-            paths += [directory] if [*find_manifests(files, directory, 1)] == [f"{directory}/manage.py"] else []
         if build := draft.build:
             sources = list_copied_paths(files, build.dockerfile) if build.dockerfile else ()
             paths += {posixpath.normpath(f"{build.context}/{source}") for source in sources} - {build.context}

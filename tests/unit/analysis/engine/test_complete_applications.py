@@ -1,4 +1,4 @@
-"""What an application needs beyond its first page: workers, migrations, keys and variables."""
+"""What an application needs beyond its first page: migrations, WebSockets, files and private keys."""
 
 import pytest
 
@@ -13,13 +13,10 @@ SETTINGS = "import os\nALLOWED_HOSTS = ['*']\nROOT_URLCONF = 'lab.urls'\n"
 MEDIA = "static(settings.MEDIA_URL, document_root=settings.MEDIA_ROOT)"
 
 
-def analyze_django(
-    settings: str = "", more: dict[str, str] | None = None, *, needs: str = "", at: str = ""
-) -> Analysis:
+def analyze_django(settings: str = "", more: dict[str, str] | None = None, *, needs: str = "") -> Analysis:
     code = {"manage.py": ENTRY, "lab/wsgi.py": ENTRY, "lab/settings.py": SETTINGS + settings}
     code |= {"lab/__init__.py": "", "lab/urls.py": "urlpatterns = []\n", **(more or {})}
-    files = {at + path: text for path, text in code.items()}
-    return analyze(InMemorySourceTree(files | {"requirements.txt": f"django\n{needs}"}))
+    return analyze(InMemorySourceTree(code | {"requirements.txt": f"django\n{needs}"}))
 
 
 def get_dockerfile(analysis: Analysis) -> str:
@@ -28,16 +25,6 @@ def get_dockerfile(analysis: Analysis) -> str:
 
 def list_warnings(analysis: Analysis) -> list[str]:
     return sorted(each.code for each in analysis.warnings if each.severity == "warning")
-
-
-@pytest.mark.parametrize("at", ["", "src/", "backend/"])
-def test_layout_keeps_the_worker_the_key_and_the_database(at: str) -> None:
-    settings = "SECRET_KEY = os.environ['SECRET_KEY']\nDATABASES = {'default': {'NAME': BASE_DIR / 'db.sqlite3'}}\n"
-    worker = {"lab/celery.py": "from celery import Celery\napp = Celery('lab')\n"}
-    found = analyze_django(settings, worker, needs="celery\nredis", at=at)
-    built = {c.kind: [each.name for each in c.env if each.secret] for c in found.components if c.build}
-    assert (built, list_warnings(found)) == ({"web": ["SECRET_KEY"], "worker": ["SECRET_KEY"]}, [])
-    assert f"ln -s /data/db.sqlite3 {at}db.sqlite3" in get_dockerfile(found)
 
 
 @pytest.mark.parametrize("command", ["runserver 0.0.0.0:8000", "collectstatic && gunicorn lab.wsgi"])
@@ -73,30 +60,10 @@ def test_only_settings_that_nothing_overrides_get_a_warning() -> None:
     assert list_warnings(analyze_django(f"{fixed}if os.getenv('PROD'):\n    DEBUG = False\n")) == ["committed-key"]
 
 
-@pytest.mark.parametrize(
-    ("body", "is_required"),
-    [
-        ("return os.environ.get(name) or sys.exit(name)", True),
-        ("return os.environ[name]", True),
-        ("value = os.getenv(name)\n    if not value:\n        raise KeyError(name)\n    return value", True),
-        ("return os.getenv(name)", False),
-        ("return os.environ[name] if name in os.environ else ''", False),
-    ],
-)
-def test_variables_behind_a_function(body: str, is_required: bool) -> None:
-    found = analyze_django(f"def need(name):\n    {body}\nSECRET_KEY, OWNER = need('SECRET_KEY'), need('OWNER')\n")
-    env = found.components[0].env
-    assert [each.name for each in env if each.secret] == ["SECRET_KEY"]
-    assert any(each.name == "OWNER" and each.required for each in env) is is_required
-
-
-def test_a_sample_key_is_generated_and_a_committed_one_is_reported() -> None:
-    compose = (
-        "services:\n  a: {image: busybox, env_file: .env}\n  b: {image: busybox, environment: [SECRET_KEY=plum]}"
-    )
-    found = analyze(InMemorySourceTree({"compose.yaml": compose, ".env.example": "SECRET_KEY=change-me\n"}))
-    (sample,), (literal,) = (each.env for each in found.components)
-    assert (bool(sample.secret), literal.value) == (True, "plum")
+def test_a_committed_key_is_kept_and_reported() -> None:
+    compose = "services:\n  a: {image: busybox}\n  b: {image: busybox, environment: [SECRET_KEY=plum]}"
+    found = analyze(InMemorySourceTree({"compose.yaml": compose}))
+    assert [each.value for each in found.components[1].env] == ["plum"]
     (warning,) = (each for each in found.warnings if each.code == "committed-key")
     assert (warning.line, "plum" in warning.message) == (3, False)
     assert drop_resolved_warnings([warning], AppOverrides(secrets={"a.env.SECRET_KEY": "key"})) == [warning]
