@@ -16,7 +16,7 @@ from iarnet.models.source_rewrite import SourceRewrite
 _MAX_LINES = 200
 _LOCALHOST = r"\b(?:localhost|127\.0\.0\.1)"
 _SEPARATOR = r":|[\"'], ?(?=\d{4,5}\))"
-"""What precedes the port in a URL, or in a pair such as `("localhost", 6379)`."""
+"""The separator before the port in a URL, or in a pair such as `("localhost", 6379)`."""
 _LOCALHOST_PORT = rf"{_LOCALHOST}(?:{_SEPARATOR})(\d{{2,5}})\b"
 _SOURCE_SUFFIXES = (
     ".js", ".mjs", ".cjs", ".ts", ".py", ".go", ".java", ".kt", ".rb", ".php", ".rs", ".cs", ".properties", ".yml",
