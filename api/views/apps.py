@@ -19,6 +19,7 @@ from iarnet.models.deployment import ComponentProgress, Deployment
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
+from iarnet.models.problem import Problem
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
@@ -27,6 +28,7 @@ from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
+from iarnet.planning.instance_problems import list_instance_problems
 from iarnet.planning.plan_notes import drop_resolved_warnings
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.runtime.local_health import is_overloaded
@@ -94,6 +96,7 @@ class AppView(Value):
     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
+    `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
     """
 
@@ -111,6 +114,7 @@ class AppView(Value):
     addresses: dict[str, str] = Field(default={}, examples=[{"web": "http://localhost:32768"}])
     deployment: Deployment | None = None
     last_deployed_at: Timestamp | None = None
+    problems: tuple[Problem, ...] = ()
     warnings: tuple[AnalysisWarning, ...] = ()
     traffic: AppTraffic | None = None
     is_node_overloaded: bool = False
@@ -249,12 +253,12 @@ def build_app_view(records: AppRecords) -> AppView:
         addresses={c.name: c.addresses[0] for c in components if c.addresses},
         deployment=records.deployment,
         is_node_overloaded=is_overloaded(),
-        warnings=(
-            *_list_storage_warnings(records.instances),
-            *replace_rewrite_warnings(
+        problems=_list_problems(records),
+        warnings=tuple(
+            replace_rewrite_warnings(
                 drop_resolved_warnings(records.analysis.warnings, records.app.settings) if records.analysis else (),
                 source.components if source else (),
-            ),
+            )
         ),
     )
 
@@ -264,9 +268,10 @@ def select_main_component(components: Iterable[Component]) -> Component | None:
     return min(components, key=lambda component: [*_APP_TYPES].index(component.kind), default=None)
 
 
-def _list_storage_warnings(instances: Iterable[Instance]) -> list[AnalysisWarning]:
-    messages = {each.component: " ".join(each.explain_storage_stop()) for each in instances if each.storage_stop}
-    return [AnalysisWarning(code="storage-stop", message=message) for message in messages.values()]
+def _list_problems(records: AppRecords) -> tuple[Problem, ...]:
+    if records.revision is None or records.app.status == "stopped":
+        return ()
+    return tuple(list_instance_problems(records.revision, records.instances))
 
 
 def _skipped_components(records: AppRecords) -> list[Component]:

@@ -26,6 +26,7 @@ from iarnet.cli.arguments import (
 from iarnet.cli.commands.usage import format_instance_uptime
 from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
 from iarnet.cli.overrides import parse_overrides
+from iarnet.cli.problems import format_app_status, print_problems
 from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.published_addresses import format_published_address
 from iarnet.cli.rest import schemas
@@ -93,7 +94,7 @@ def list_apps(
         (
             a["name"],
             *([a["project"]] if has_projects else []),
-            colorize_status(a["status"]),
+            format_app_status(a),
             f"r{a['revision']}",
             _format_last_deployment(a),
             _format_addresses(a),
@@ -131,6 +132,7 @@ def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     _print_overload(session, [found])
     _print_components(session, found["components"], usage["instances"])
     _print_domains(session, domains)
+    print_problems(session.output, found["problems"])
     _print_warnings(session, found["warnings"])
     _print_missing_backups(session, missing)
     if found["deployment"]:
@@ -250,7 +252,7 @@ def _print_status_header(session: CliSession, found: schemas.AppView) -> None:
         Text.assemble(
             (found["name"], "bold"),
             "  " if found["project"] == DEFAULT_PROJECT else f"  project: {found['project']}  ",
-            colorize_status(found["status"]),
+            format_app_status(found),
             f"  r{found['revision']}  " if found["revision"] else "  ",
         )
         + Text.assemble(*(("last deployment: ", change, f" ({last['actor']})  ") if change and last else ()))

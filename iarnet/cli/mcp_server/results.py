@@ -115,6 +115,16 @@ class AnalysisWarning(_Part):
     line: int | None
 
 
+class Problem(_Part):
+    """A fault that was observed in a running component."""
+
+    code: str
+    component: str
+    message: str
+    evidence: list[str]
+    remedy: str
+
+
 class GitSource(_Part):
     """The repository of an application."""
 
@@ -146,6 +156,7 @@ class AppDetails(UntrustedResult, AppSummary):
     git: GitSource
     components: list[Component]
     deployment: Deployment | None
+    problems: list[Problem]
     warnings: list[AnalysisWarning]
 
 

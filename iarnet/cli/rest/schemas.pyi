@@ -2115,6 +2115,15 @@ class PreviewPolicy(TypedDict):
 
 
 @final
+class Problem(TypedDict):
+    code: str
+    component: str
+    message: str
+    evidence: NotRequired[list[str]]
+    remedy: str
+
+
+@final
 class Project(TypedDict):
     name: str
     description: NotRequired[str]
@@ -6072,6 +6081,7 @@ class AppView(TypedDict):
     addresses: NotRequired[dict[str, str]]
     deployment: NotRequired[Deployment | None]
     last_deployed_at: NotRequired[str | None]
+    problems: NotRequired[list[Problem]]
     warnings: NotRequired[list[AnalysisWarning]]
     traffic: NotRequired[AppTraffic | None]
     is_node_overloaded: NotRequired[bool]

@@ -7127,6 +7127,7 @@ export interface components {
          *     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
          *     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
          *     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
+         *     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
          *     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
          */
         AppView: {
@@ -7188,6 +7189,11 @@ export interface components {
             deployment: components["schemas"]["Deployment"] | null;
             /** Last Deployed At */
             last_deployed_at: string | null;
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["Problem"][];
             /**
              * Warnings
              * @default []
@@ -16737,6 +16743,28 @@ export interface components {
              * @enum {string}
              */
             databases: "none" | "empty" | "backup";
+        };
+        /**
+         * Problem
+         * @description A fault that was observed in a running component.
+         *
+         *     `code` is stable, such as `missing-table`. `evidence` holds the responses and log lines that show the fault, with
+         *     secrets redacted. `remedy` is the next step; its commands are in backticks.
+         */
+        Problem: {
+            /** Code */
+            code: string;
+            /** Component */
+            component: string;
+            /** Message */
+            message: string;
+            /**
+             * Evidence
+             * @default []
+             */
+            evidence: string[];
+            /** Remedy */
+            remedy: string;
         };
         /**
          * Project

@@ -51,12 +51,14 @@ interface ProblemProps {
   error: unknown;
   /** The action that failed, where the place of the error does not show it. */
   title?: string;
+  /** `warning` is for a fault of something that still runs. */
+  tone?: "danger" | "warning";
   action?: ReactNode;
   className?: string;
 }
 
 /** Show an error with its code, location, next step and log tail. */
-export function Problem({ error, title, action, className }: ProblemProps) {
+export function Problem({ error, title, tone = "danger", action, className }: ProblemProps) {
   const t = useT();
   const problem = toProblem(error);
   const own = OWN_MESSAGES.get(problem.code);
@@ -65,7 +67,7 @@ export function Problem({ error, title, action, className }: ProblemProps) {
   const [headline = "", ...details] = [title ?? "", ...message].filter(Boolean);
   const places = new Set([problem.component, problem.where].filter(Boolean));
   return (
-    <Alert tone="danger" title={<InlineCode text={headline} />} action={action} className={className}>
+    <Alert tone={tone} title={<InlineCode text={headline} />} action={action} className={className}>
       {details.map((line, index) => (
         <p key={index} className="whitespace-pre-line">
           <InlineCode text={line} />
@@ -77,7 +79,9 @@ export function Problem({ error, title, action, className }: ProblemProps) {
           <Hint problem={{ ...problem, hint }} />
         </p>
       )}
-      <p className="font-mono text-xs text-danger">{[problem.code, ...places].join(" · ")}</p>
+      <p className={cn("font-mono text-xs", tone === "danger" ? "text-danger" : "text-warning")}>
+        {[problem.code, ...places].join(" · ")}
+      </p>
       {problem.log.length > 0 && (
         <pre
           tabIndex={0}

@@ -7,6 +7,7 @@ const TONES = {
   importing: "progress",
   deploying: "progress",
   running: "success",
+  "with-problems": "warning",
   degraded: "warning",
   stopping: "progress",
   stopped: "neutral",

@@ -23,6 +23,7 @@ export const en = {
     importing: "Importing",
     deploying: "Deploying",
     running: "Running",
+    "with-problems": "Running, with problems",
     degraded: "Degraded",
     stopping: "Stopping",
     stopped: "Stopped",

@@ -26,6 +26,7 @@ export const zh: Translation<typeof en> = {
     importing: "导入中",
     deploying: "部署中",
     running: "运行中",
+    "with-problems": "运行中，存在问题",
     degraded: "已降级",
     stopping: "停止中",
     stopped: "已停止",

@@ -29,7 +29,7 @@ import { EnvironmentSwitcher } from "@/features/environments/EnvironmentSwitcher
 import { formatCommit } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
 import { DetailsDialog } from "./DetailsDialog";
-import { type Action, isActive, isChanging, isResource, isUploaded, PERMISSIONS } from "./lifecycle";
+import { type Action, getShownStatus, isActive, isChanging, isResource, isUploaded, PERMISSIONS } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
@@ -44,7 +44,7 @@ export function AppHeader({ app }: { app: App }) {
       badge={
         <>
           {!isResource(app) && <EnvironmentSwitcher app={app.name} />}
-          <StatusBadge status={app.status} />
+          <StatusBadge status={getShownStatus(app)} />
           <ProjectBadge project={app.project} />
         </>
       }

@@ -22,6 +22,7 @@ import { EditComponentsButton } from "./EditComponentsButton";
 import { InstanceTable } from "./InstanceTable";
 import { isUploaded, listProviders } from "./lifecycle";
 import { useT } from "./locales";
+import { ProblemList } from "./ProblemList";
 import { type App, useApp } from "./queries";
 
 /** Show an application's live graph, details, components and instances. */
@@ -39,6 +40,7 @@ export default function OverviewTab() {
   }));
   return (
     <Page>
+      <ProblemList problems={app.problems} />
       <MissingBackups app={app.name} version={`${app.revision} ${app.status}`} />
       <div className="grid gap-4 xl:grid-cols-[minmax(0,1fr)_22rem]">
         <Card className="flex flex-col overflow-hidden">

@@ -62,3 +62,8 @@ export function isResource(app: Pick<App, "name" | "git">): boolean {
 export function isUploaded(app: Pick<App, "git">): boolean {
   return app.git.url.startsWith("upload:");
 }
+
+/** Return the status to show for an application. One that runs with problems says so. */
+export function getShownStatus({ status, problems }: Pick<App, "status" | "problems">) {
+  return status === "running" && problems.length > 0 ? "with-problems" : status;
+}

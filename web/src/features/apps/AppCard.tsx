@@ -8,6 +8,7 @@ import {
   type Action,
   getFailedDeployment,
   getRunAction,
+  getShownStatus,
   isActive,
   isChanging,
   isUploaded,
@@ -60,7 +61,7 @@ export const AppCard = memo(function AppCard({
               {app.title || app.name}
             </Link>
           </h2>
-          <StatusBadge status={app.status} />
+          <StatusBadge status={getShownStatus(app)} />
         </div>
         <p className="line-clamp-2 text-[13px] text-muted wrap-anywhere">{app.description || app.git.url}</p>
         <div className="mt-auto grid grid-cols-2 gap-x-3 gap-y-1.5 text-xs text-muted *:flex *:min-w-0 *:items-center *:gap-1.5 [&_svg]:size-3.5 [&_svg]:shrink-0">
