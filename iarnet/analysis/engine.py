@@ -47,6 +47,7 @@ from iarnet.analysis.passes.missing_php_includes import warn_about_missing_php_i
 from iarnet.analysis.passes.mongodb_auth import configure_mongodb_auth
 from iarnet.analysis.passes.nginx_proxy import add_nginx_proxies
 from iarnet.analysis.passes.platform_schedules import add_platform_schedules
+from iarnet.analysis.passes.public_settings import review_public_settings
 from iarnet.analysis.passes.public_url_env import rewrite_nextjs_public_urls, set_public_url_env
 from iarnet.analysis.passes.sample_configs import copy_sample_configs
 from iarnet.analysis.passes.setup_env_warnings import warn_about_admin_and_url_env
@@ -98,6 +99,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     generate_secret_keys,
     fill_env_from_examples,
     set_auth_token_defaults,
+    review_public_settings,  # After the values from examples, which may turn debug mode on.
     # Setup steps and persistent data.
     add_migration_step,
     chown_generated_image_volumes,  # Before volumes are added below; those passes create their own directories.
@@ -153,7 +155,8 @@ def analyze(
     commands = {k.removeprefix(COMMAND_PREFIX): plain.pop(k) for k in list(plain) if k.startswith(COMMAND_PREFIX)}
     files = CachedRepoFiles(tree, variables=plain)
     app = merge_declarations(files, select_readers(files, readers))
-    missing = app.compose_variables.missing
+    declared = AppDraft(warnings=[*app.warnings], compose_variables=app.compose_variables)
+    missing = declared.compose_variables.missing
     # A missing variable can make a declaration invalid. Then only the cause is reported.
     with suppress(*((InvalidComponent,) if missing else ())):
         if app.drafts or not missing:
@@ -161,7 +164,7 @@ def analyze(
             for run_pass in PASSES:
                 run_pass(files, app)
             return _build_analysis(tree.hash, files, app)
-    return _build_analysis(tree.hash, files, AppDraft(warnings=app.warnings, compose_variables=app.compose_variables))
+    return _build_analysis(tree.hash, files, declared)
 
 
 def _detect_components(

@@ -11,8 +11,8 @@ from posixpath import basename
 
 from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
-from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.ecosystems.manifests import find_line_number, find_regex_matches, join_path
 from iarnet.analysis.service_catalog import BackingService
 
 _CREDENTIAL_PARTS = {"USERNAME": "user", "PASSWORD": "password"}
@@ -138,6 +138,21 @@ def _read_datasources(
                 for suffix, part in {**_CREDENTIAL_PARTS, "USER": "user"}.items():
                     if f"{prefix}_{suffix}" in entries:
                         yield f"{prefix}_{suffix}", (part, found[1], _SERVICE_BY_SUBPROTOCOL[found[2]])
+
+
+def find_java_signing_keys(files: RepoFiles, draft: ComponentDraft) -> Iterator[tuple[str, FieldEvidence]]:
+    """Yield the variable that overrides each literal JWT key in the configuration, with the key and its place."""
+    directory = join_path(draft.root or ".", "src/main/resources")
+    for path in files.paths(directory, 1) if _framework(draft) in _STANDARD_ENV else ():
+        if re.fullmatch(r"application\.(?:properties|ya?ml)", basename(path)):
+            text = (files.text(path) or "")[:200_000]
+            for name, entry in _config_entries(text, "_"):
+                value = entry.strip().strip("\"'")
+                if _JWT_KEY.fullmatch(name) and value and not re.match(r"[$@#|>]|classpath:|file:", value):
+                    yield name, FieldEvidence(f"env.{name}", value, path, find_line_number(text, entry))
+
+
+_JWT_KEY = re.compile(r"(?!\w*(?:CLIENT|OAUTH|SUPABASE))\w*JWT\w*(?:SECRET(?:_?KEY)?|SIGNING_?KEY)|(?:APP_)?JWT_KEY")
 
 
 def _config_entries(text: str, dash_replacement: str) -> Iterator[tuple[str, str]]:

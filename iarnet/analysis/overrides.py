@@ -30,6 +30,7 @@ from iarnet.analysis.ecosystems.server_commands import (
     parse_server_command,
     replace_listen_port,
 )
+from iarnet.analysis.generated_secrets import build_generated_key
 from iarnet.analysis.graph_overrides import (
     GRAPH_FIELDS,
     add_and_remove_components,
@@ -58,9 +59,17 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.job import JobSchedule
 from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
-from iarnet.models.variables import ALL_COMPONENTS, ANALYSIS_SETTINGS, format_variable_key, parse_variable_key
+from iarnet.models.variables import (
+    ALL_COMPONENTS,
+    ANALYSIS_SETTINGS,
+    GENERATE_VALUE,
+    UNSET_VALUE,
+    format_variable_key,
+    parse_variable_key,
+)
 from iarnet.models.written_files import validate_directory
 from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewrite_warnings
+from iarnet.secrets.base import app_secret_prefix
 
 HEALTH_FIELDS = (
     *("type", "path", "service", "port", "command"),
@@ -124,6 +133,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
             hint = f"Only {name}.env.NAME, {name}.file.NAME and {name}.build.NAME can be set from a secret."
             raise InvalidInput(f"{key} cannot be set from a secret.", where=key, hint=hint)
         evidence.append(Evidence(fact=key, value=f"secret {secret}", file="overrides", detector="user"))
+    components = {name: _resolve_special_values(c, components.values(), app) for name, c in components.items()}
     final = apply_rollout_overrides([*map(apply_rewrite_setting, components.values())], overrides.values)
     changed = {
         "components": final,
@@ -176,6 +186,23 @@ def _with_app_variables(component: Component, analysis: Analysis, overrides: App
                 name=_env_name(f"env.{name}", key), value="{secret}" if secret else value, secret=secret
             )
             component = _with_env(component, variable)
+    return component
+
+
+def _resolve_special_values(component: Component, components: Collection[Component], app: str) -> Component:
+    """Replace `{generate}` with a generated key and `{unset}` with no value."""
+    for variable in component.env:
+        name = variable.name
+        if variable.value == UNSET_VALUE:
+            component = _with_env(component, EnvVar(name=name))
+        elif variable.value == GENERATE_VALUE:
+            key = build_generated_key(name, [c.language for c in components if any(v.name == name for v in c.env)])
+            secret = f"{app_secret_prefix(app)}/{key.secret}" if app else key.secret
+            component = _with_env(component, key.model_copy(update={"secret": secret}))
+        elif special := next((each for each in (GENERATE_VALUE, UNSET_VALUE) if each in (variable.value or "")), ""):
+            where = format_variable_key(name, component.name)
+            hint = "Set a variable that is part of another one to an actual value."
+            raise InvalidInput(f"{special} must be the whole value of {name}.", where=where, hint=hint)
     return component
 
 

@@ -47,6 +47,12 @@ LEFT_OUT_WARNING = "left-out"
 REWRITE_WARNING, REWRITE_OFF_WARNING = "source-rewrite", "source-rewrite-off"
 """Codes of the entries that describe a source rewrite that is on, and one that is off."""
 
+COMMITTED_KEY_WARNING = "committed-key"
+"""Code of the warning that a signing key is fixed in the repository."""
+
+KEY_REPLACED_WARNING = "placeholder-replaced"
+"""Code of the notice that a generated key takes the place of the repository's value."""
+
 PLAN_NOTE_WARNINGS = (
     LEFT_OUT_WARNING,
     OVERRIDE_MERGED_WARNING,

@@ -81,7 +81,8 @@ class Revision(Value):
     secrets to their versions by name, so rotating a secret leads to a new revision. `copy_of` is the number of the
     original revision if a restart or a migration created this one only to get new instance names, or if it differs
     only in autoscaled replica counts. `bindings` are the resources that are bound to it; their variables are already
-    part of `components`. With a `promotion`, its built images come from another environment.
+    part of `components`. With a `promotion`, its built images come from another environment. `kept_keys` names,
+    by component, the variables that keep a public key instead of a generated one, because that key is in use.
     """
 
     app: AppName
@@ -98,6 +99,7 @@ class Revision(Value):
     bindings: tuple[AppliedBinding, ...] = ()
     copy_of: int | None = None
     promotion: Promotion | None = Field(default=None, exclude_if=lambda promotion: promotion is None)
+    kept_keys: dict[str, tuple[str, ...]] = Field(default={}, exclude_if=lambda keys: not keys)
     created_at: Timestamp
 
     def get_tree(self, component: str) -> str:

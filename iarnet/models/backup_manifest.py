@@ -12,7 +12,7 @@ from iarnet.models.app import AppOverrides
 from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.backup import Backup, BackupId, StoredStream
 from iarnet.models.base import AppName, ComponentName, Value
-from iarnet.models.component import ImageVolumes, Volume
+from iarnet.models.component import EnvName, ImageVolumes, Volume
 from iarnet.models.credential import CredentialScope
 from iarnet.models.managed_resource import ManagedKind
 from iarnet.models.source import SourceSnapshot
@@ -29,6 +29,7 @@ class ComponentState(Value):
     Attributes:
         digest: The digest to which `image` is pinned. An image ID would name any image on the engine.
         is_superseded: It is a job that must not run, because a newer version of it has changed the data.
+        kept_keys: The public keys that it keeps instead of generated ones, by variable. Null is the code's default.
     """
 
     volumes: tuple[Volume, ...] = ()
@@ -36,6 +37,7 @@ class ComponentState(Value):
     image: str = ""
     digest: str = Field(default="", pattern=r"^(sha256:[0-9a-f]{64})?$")
     is_superseded: bool = False
+    kept_keys: dict[EnvName, str | None] = Field(default={}, exclude_if=lambda keys: not keys)
 
     @model_validator(mode="after")
     def _check_keys(self) -> Self:

@@ -23,6 +23,11 @@ ANALYSIS_SETTINGS = (*COMPOSE_SETTINGS, INCLUDE_VARIABLE, DECLARATION_VARIABLE)
 COMMAND_PREFIX = "command:"
 """Marks a component's `command` override among the variables of an analysis."""
 
+GENERATE_VALUE = "{generate}"
+"""The value that asks for a generated key. All components get the same one for a name, and keep it."""
+UNSET_VALUE = "{unset}"
+"""The value that leaves a variable unset, even if analysis considers it required."""
+
 SECRET_ID_BYTES = 12
 SECRET_REFERENCE = re.compile(r"__secret_([0-9a-f]{24})__")
 """A reference to a secret variable. It has only word characters, so it survives URL parsing and shell splitting."""

@@ -32,6 +32,9 @@ def build_partial_revision(new: Revision, selected: Collection[str], old: Revisi
             "edges": tuple(edge for edge in edges if edge.to in included),
             "images": {name: (old if name in unchanged else new).images[name] for name in included},
             "promotion": new.promotion or (old.promotion if unchanged else None),
+            "kept_keys": {
+                name: keys for name in included if (keys := (old if name in unchanged else new).kept_keys.get(name))
+            },
             "secret_versions": {
                 name: versions for name, versions in old.secret_versions.items() if name in unchanged
             },

@@ -12,6 +12,7 @@ from iarnet.apps.environments.inherited_overrides import copy_inherited_secrets,
 from iarnet.apps.environments.promoted_revision import describe_promotion, keep_promoted_images, promote_images
 from iarnet.apps.environments.promotions import load_promoted_revision
 from iarnet.apps.prepare.image_pins import ImagePinner, assign_build_nonces, list_recreated_components
+from iarnet.apps.prepare.keys import KeyResolver
 from iarnet.apps.prepare.volumes import VolumeResolver
 from iarnet.data.bindings.revisions import apply_bindings, has_bindings, require_complete_deployment
 from iarnet.errors import Conflict, InvalidInput, MissingVariable, NotFound, NothingToRun, WrongPort
@@ -43,6 +44,7 @@ from iarnet.planning.desired_state import (
     validate_component,
 )
 from iarnet.planning.inheritance import remove_unmatched_overrides
+from iarnet.planning.key_continuity import with_kept_key_warnings
 from iarnet.planning.override_merge import merge_overrides, with_added_volumes, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
 from iarnet.planning.plan_notes import describe_proxied_services, drop_resolved_warnings
@@ -105,6 +107,7 @@ class RevisionResolver:
     ) -> None:
         self._pinner = ImagePinner(tags)
         self._volumes = VolumeResolver(store, providers)
+        self._keys = KeyResolver(store, secrets, analyzer)
         self._analyzer = analyzer
         self._store = store
         self._sources = sources
@@ -177,7 +180,7 @@ class RevisionResolver:
 
         Missing generated secrets are created. The revision is not stored, and its privileges are not checked.
         """
-        revision = await self._build_revision(app, lost.commit, overrides, lost)
+        revision = await self._build_revision(app, lost.commit, overrides, lost, is_restore=True)
         names = {c.name for c in revision.components} - lost.skipped_components.keys()
         if lost.skipped_components:
             revision = build_partial_revision(revision, names, lost.model_copy(update={"components": ()}))
@@ -189,7 +192,9 @@ class RevisionResolver:
         app = await self._store.apps.get(revision.app)
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         services = [c for c in revision.components if c.name in analysis.compose_variables.components]
-        warnings = (warning for warning in analysis.warnings if warning.code not in PLAN_NOTE_WARNINGS)
+        warnings = with_kept_key_warnings(
+            [w for w in analysis.warnings if w.code not in PLAN_NOTE_WARNINGS], revision
+        )
         return (*drop_resolved_warnings(warnings, revision.settings), *describe_proxied_services(services))
 
     async def select_port_discovery(self, revision: Revision, previous: Revision | None) -> dict[str, PortDiscovery]:
@@ -492,6 +497,8 @@ class RevisionResolver:
         previous: Revision | None,
         prepare: PrepareChangeInput | None = None,
         bindings: Sequence[ResourceBinding] | None = None,
+        *,
+        is_restore: bool = False,
     ) -> Revision:
         """Build a revision of all components, with a placeholder number.
 
@@ -528,6 +535,7 @@ class RevisionResolver:
             settings=overrides,
             created_at=self._clock(),
         )
+        revision = await self._keys.resolve(app, revision, analysis, previous, is_restore=is_restore)
         if bindings is None:
             bindings = await self._store.resource_bindings.list_bindings(app.name)
         revision = apply_bindings(revision, bindings)

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from iarnet.models.app import AppOverrides, Revision
 from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.backup_manifest import RevisionInputs
-from iarnet.models.component import Component
+from iarnet.models.component import Component, EnvVar
 from iarnet.models.image_pin import ImagePin
 from iarnet.store.base import Store
 
@@ -16,13 +16,14 @@ def rename_secrets(overrides: AppOverrides, names: Mapping[str, str]) -> AppOver
 
 
 def build_predecessor(app: str, inputs: RevisionInputs) -> Revision:
-    """Return a revision from which a new one gets the backup's volume keys and image pins. It is never stored."""
+    """Return a revision from which a new one gets the backup's volume keys, image pins and kept keys."""
     components = tuple(
         Component(
             name=name,
             kind="worker",
             image=state.image if state.digest else None,
             image_pin=ImagePin(digest=state.digest) if state.digest else None,
+            env=tuple(EnvVar(name=key, value=value) for key, value in state.kept_keys.items()),
             volumes=state.volumes,
             image_volumes=state.image_volumes,
         )
@@ -37,6 +38,7 @@ def build_predecessor(app: str, inputs: RevisionInputs) -> Revision:
         images={name: state.image or "scratch" for name, state in inputs.components.items()},
         settings=inputs.overrides,
         skipped_components=dict.fromkeys(inputs.undeployed, ""),
+        kept_keys={name: tuple(state.kept_keys) for name, state in inputs.components.items()},
         created_at=inputs.source.fetched_at,
     )
 

@@ -204,6 +204,7 @@ def _describe_component(app: App, revision: Revision, component: Component) -> C
         image=component.image or "",
         digest=component.image_pin.digest if component.image_pin else "",
         is_superseded=bool(earlier and earlier.intersection(list_job_versions(revision, component))),
+        kept_keys={v.name: v.value for v in component.env if v.name in revision.kept_keys.get(component.name, ())},
     )
 
 

@@ -47,7 +47,7 @@ from iarnet.analysis.declarations.interpolation import LayeredVariables, Variabl
 from iarnet.analysis.declarations.yaml_tree import YamlNode
 from iarnet.analysis.directory_roles import find_manifests
 from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES, is_portable_env_value
-from iarnet.analysis.generated_secrets import fill_secret_file
+from iarnet.analysis.generated_secrets import SAMPLE_KEY, fill_secret_file, is_generatable_secret_key
 from iarnet.analysis.image_source_dirs import find_image_source_dir
 from iarnet.analysis.repo_files import IGNORED_DIRS
 from iarnet.errors import InvalidComponent
@@ -407,7 +407,7 @@ class _ProjectTranslator:
         return (found or {}) | {name: self.app_variables[name] for name in names}
 
     def _read_sample_env(self, missing: service_fields.EnvFileEntry) -> dict[str, str]:
-        """Read the sample of a missing env file, without local-only values and placeholder keys."""
+        """Read the sample of a missing env file, without local-only values. Its keys are left to be generated."""
         names = (f"{missing.path}{separator}{name}" for name in ENV_EXAMPLE_SUFFIXES for separator in ".-_")
         path = next((name for name in names if self.files.exists(name)), None)
         if path is None:
@@ -421,7 +421,8 @@ class _ProjectTranslator:
             "info",
         )
         values = read_env_file(self.files, path, None if missing.raw else self.variables) or {}
-        return {name: value for name, value in values.items() if is_portable_env_value(name, value)}
+        keys = {name: SAMPLE_KEY for name in values if is_generatable_secret_key(name)}
+        return {name: value for name, value in values.items() if is_portable_env_value(name, value)} | keys
 
     def _variable(self, name: str, entry: service_fields.DeclaredEnvValue) -> EnvVar:
         """Build a variable, replacing service aliases in its value (`my_db`) with component names."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from posixpath import dirname
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.env_functions import scan_env_functions
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
     find_regex_matches,
@@ -202,13 +203,14 @@ def _read_file(files: RepoFiles, module: GoModule, file: str) -> None:
 def scan_go_packages(module: GoModule, directories: Iterable[str]) -> SourceScanResult:
     """Return the facts found in the given packages."""
     facts = SourceScanResult()
-    for directory in directories:
-        for path, text in module.packages[directory].items():
-            _scan_env_vars(path, text, facts)
-            _scan_listeners(path, text, facts)
-            if may_contain_health_path(text):
-                _scan_routes(path, text, facts)
-            facts.serves_html = facts.serves_html or has_regex_match(_HTML, text)
+    texts = [each for directory in directories for each in module.packages[directory].items()]
+    for path, text in texts:
+        _scan_env_vars(path, text, facts)
+        _scan_listeners(path, text, facts)
+        if may_contain_health_path(text):
+            _scan_routes(path, text, facts)
+        facts.serves_html = facts.serves_html or has_regex_match(_HTML, text)
+    scan_env_functions(texts, facts)
     resolve_listener_ports(facts)
     return facts
 

@@ -7,6 +7,7 @@ from posixpath import dirname, normpath
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import split_into_word_set
+from iarnet.analysis.ecosystems.env_functions import scan_env_functions
 from iarnet.analysis.ecosystems.manifests import (
     find_regex_matches,
     has_regex_match,
@@ -100,6 +101,7 @@ def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> SourceSc
         if not versioned:
             _scan_nest_controllers(path, text, prefix, facts)
         facts.serves_html = facts.serves_html or has_regex_match(_HTML, text)
+    scan_env_functions(texts, facts)
     _make_oauth_optional(facts)
     resolve_listener_ports(facts)
     return facts

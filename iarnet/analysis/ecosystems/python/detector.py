@@ -36,7 +36,7 @@ from iarnet.analysis.ecosystems.python.entry_points import (
     process_from_command,
     strip_package_manager_run,
 )
-from iarnet.analysis.ecosystems.python.env_vars import scan_env_vars
+from iarnet.analysis.ecosystems.python.env_vars import find_env_functions, scan_env_vars
 from iarnet.analysis.ecosystems.python.hosting_metadata import read_apt_packages, read_huggingface_space_config
 from iarnet.analysis.ecosystems.python.import_graph import find_imported_files
 from iarnet.analysis.ecosystems.python.listener_scanner import has_prefixed_routers, scan_listeners_and_routes
@@ -206,8 +206,9 @@ def _scan_modules(modules: list[PythonModule]) -> dict[str, SourceScanResult]:
     framework_of = {app.name: app.framework for module in modules for app in module.apps if not app.factory}
     prefixed = has_prefixed_routers(modules)
     facts_by_path = {module.path: SourceScanResult() for module in modules}
+    functions = {name: is_required for module in modules for name, is_required in find_env_functions(module)}
     for module in modules:
-        scan_env_vars(module, facts_by_path[module.path])
+        scan_env_vars(module, facts_by_path[module.path], functions)
         scan_listeners_and_routes(module, facts_by_path[module.path], framework_of, prefixed=prefixed)
     return facts_by_path
 

@@ -2,6 +2,7 @@
 
 import ast
 import re
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from iarnet.analysis.ecosystems.manifests import find_regex_matches
@@ -33,12 +34,32 @@ _PRESENCE_CHECK = re.compile(
 """A presence check: `if app.config["X"]`, `Y(…) if settings.X else None`. `if not …` marks a required one."""
 
 
-def scan_env_vars(module: PythonModule, facts: SourceScanResult) -> None:
-    """Record the variables read through `os.environ`, decouple, environs, django-environ or pydantic-settings."""
+def find_env_functions(module: PythonModule) -> Iterator[tuple[str, bool]]:
+    """Yield each function that reads the variable in its first parameter, and whether it fails without a value."""
+    is_relevant = "environ" in module.text or "getenv" in module.text
+    lines = module.text.split("\n") if is_relevant else []
+    for function in module.tree.body if is_relevant else ():
+        if isinstance(function, ast.FunctionDef) and (parameters := function.args.args):
+            code = "\n".join(lines[function.lineno - 1 : function.end_lineno])[:2000]
+            if read := re.search(rf"\b(?:environ(\[)|environ\.get\(|getenv\(){parameters[0].arg}\b", code):
+                # With a second parameter or a second result, a missing value may be acceptable.
+                is_simple = len(parameters) == 1 and not function.args.kwonlyargs and code.count("return") == 1
+                fails = re.search(
+                    r"(?:\bor |(?:if not \w+|is None|KeyError.*):(?:\n.*)?\s+)(?:raise|sys\.exit)", code
+                )
+                yield function.name, is_simple and bool(fails or (read[1] and not re.search("if |try:", code)))
+
+
+def scan_env_vars(module: PythonModule, facts: SourceScanResult, functions: Mapping[str, bool]) -> None:
+    """Record the variables read through `os.environ`, a settings library or the project's own `functions`."""
     facts.optional_env |= {found[1] for found in find_regex_matches(_PRESENCE_CHECK, module.text)}
     readers = _reader_names(module)
     for call in module.calls:
         _scan_call(module, call, readers, facts)
+        function = call.func.id if isinstance(call.func, ast.Name) else getattr(call.func, "attr", "")
+        if function in functions and call.args and (name := get_string_literal(call.args[0]) or "").isupper():
+            default = format_literal(call.args[1] if len(call.args) > 1 else get_keyword_argument(call, "default"))
+            facts.record_env(name, module.path, call.lineno, required=functions[function], default=default)
     if "environ" in module.text:
         _scan_subscripts(module, facts)
     if "Settings" in module.text:
