@@ -128,6 +128,8 @@ def _create_component(name: str, image: str, existing: Component | None, app: st
     )
     literals = {each.name: each.value for each in env if each.value and not each.secret}
     fields = backing_services.build_service_component_fields(service, image, literals)
+    if service.provided_command and f"{image}:".startswith(("postgres:", "pgvector/", "postgis/")):
+        fields["command"] = service.provided_command
     return Component.model_validate({"name": name, "image": image, "env": env, **fields})
 
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from iarnet.analysis.component_names import split_into_word_set
 from iarnet.models.component import ComponentKind
+from iarnet.models.postgres_command import POSTGRES_COMMAND
 
 _PRIVILEGE_DROP_CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
 
@@ -27,6 +28,7 @@ class BackingService:
         unique_prefixes: The subset of `prefixes` that no other service shares.
         conventional_env: Environment variables to set when it is unknown which ones the code reads.
         volume: Its data directory, if it has persistent data.
+        provided_command: Replaces `command` where IARNet provides the service, and no file declares its container.
     """
 
     key: str
@@ -44,6 +46,7 @@ class BackingService:
     family: str = ""
     capabilities: tuple[str, ...] = _PRIVILEGE_DROP_CAPABILITIES
     command: tuple[str, ...] = ()
+    provided_command: tuple[str, ...] = ()
 
 
 _SQL_PREFIXES = "DATABASE|DB|SQLALCHEMY_DATABASE|SQLALCHEMY|SPRING_DATASOURCE|DATASOURCE|JDBC_DATABASE|SQL|TYPEORM"
@@ -68,6 +71,7 @@ BACKING_SERVICES = (
         conventional_env=("DATABASE_URL",),
         volume="/var/lib/postgresql/data",
         family="sql",
+        provided_command=POSTGRES_COMMAND,
     ),
     BackingService(
         key="mysql",

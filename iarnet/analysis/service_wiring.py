@@ -143,6 +143,7 @@ def _new_service_draft(app: AppDraft, client: ComponentDraft, service: BackingSe
     draft.facts = {
         "image": image,
         **backing_services.build_service_component_fields(service, image, _DEFAULT_POSTGRES_ENV),
+        **({"command": service.provided_command} if service.provided_command else {}),
     }
     for variable in backing_services.build_service_init_env(service, draft.name):
         secret = f"{draft.name}/{variable.secret}" if variable.secret else None
@@ -225,7 +226,7 @@ def _inject_service_env(files: RepoFiles, source: ComponentDraft, target: Compon
     conn = replace(conn, database=source.facts.get("database", conn.database))
     _fill_client_credentials(source, conn)
     if target.service and target.service.key == "postgres" and source.env_value("PGSSLMODE"):
-        source.env["PGSSLMODE"] = EnvVar(name="PGSSLMODE", value="disable")  # The image has no certificate.
+        source.env["PGSSLMODE"] = EnvVar(name="PGSSLMODE", value="disable")  # No certificate can be verified.
     appsettings_env = dotnet_appsettings.build_appsettings_env(files, source, conn) if conventional else {}
     for name, value in (
         appsettings_env | build_connection_env(files, source, conn, conventional=conventional and not appsettings_env)

@@ -21,6 +21,7 @@ from iarnet.errors import InvalidComponent
 from iarnet.models.component import BuildSpec, EnvVar, HealthCheck, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.job import JobSchedule
+from iarnet.models.postgres_command import POSTGRES_COMMAND
 
 _FILE_NAMES = ("render.yaml", "render.yml")
 _KINDS = {"web": "web", "pserv": "api", "worker": "worker", "job": "job", "cron": "worker"}
@@ -211,7 +212,7 @@ def _postgres(node: YamlNode) -> dict[str, Any]:
         for variable, key in named
         if (value := yaml_scalar_text(get_yaml_node(node, key)))
     )
-    return {"image": f"postgres:{version or 16}"} | ({"env": env} if env else {})
+    return {"image": f"postgres:{version or 16}", "command": POSTGRES_COMMAND} | ({"env": env} if env else {})
 
 
 def _cache() -> dict[str, Any]:

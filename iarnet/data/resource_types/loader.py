@@ -96,7 +96,7 @@ def _describe_service(service: BackingService) -> dict[str, Any]:
         "component": {
             "kind": service.kind,
             "image": f"{repository}:{{{{{VERSION_SETTING}}}}}",
-            "command": list(service.command) or None,
+            "command": list(service.provided_command or service.command) or None,
             "ports": [f"{service.port}/tcp"],
             "env": env,
             "secrets": {variable.name: variable.secret for variable in variables if variable.secret},

@@ -51,6 +51,7 @@ from iarnet.analysis.ecosystems.python.module_parser import (
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.undeclared_imports import PACKAGE_BY_IMPORT, find_undeclared_packages
 from iarnet.analysis.ecosystems.python.version_caps import version_caps_from_pins, version_caps_from_usage
+from iarnet.analysis.ecosystems.python.websocket_servers import add_websocket_worker, list_websocket_packages
 from iarnet.analysis.ecosystems.scan_results import (
     PortProtocol,
     SocketListener,
@@ -290,6 +291,8 @@ def _library_profile(scan: _ProjectScan) -> ProjectProfile:
 
 def _service_profile(files: RepoFiles, scan: _ProjectScan, process: PythonProcess, *, main: bool) -> ProjectProfile:
     evidence = scan.evidence if main else EvidenceCollector()
+    if not files.exists(join_path(scan.root, "gunicorn.conf.py")):
+        process = replace(process, start=add_websocket_worker(process.start, scan.project.dependencies))
     within = _process_files(files, scan, process)
     facts = scan.merged_facts(within)
     listener = find_primary_listener(facts, process.file if process.binds_in_code else None)
@@ -301,6 +304,9 @@ def _service_profile(files: RepoFiles, scan: _ProjectScan, process: PythonProces
     )
     if process.framework == "django":
         _warn_about_allowed_hosts(scan, evidence)
+        if "channels" in scan.project.dependencies and re.search(r"\.wsgi\b", process.start):
+            message = "The start command runs a WSGI server, so Channels gets no WebSockets. Use Daphne or Uvicorn."
+            evidence.warn("no-websockets", message, process.file or None)
         _warn_about_fixed_settings(scan, evidence)
         module = find_django_settings_module(files, scan.root, process.start)
         env_values |= {"DJANGO_SETTINGS_MODULE": module} if module else {}
@@ -469,6 +475,7 @@ def _build_options(
         for package in process.command_packages
         if canonicalize_name(package.split("[")[0]) not in project.dependencies
     )
+    server_packages += tuple(list_websocket_packages(process.start, project.dependencies, scan.modules))
     executable = next(iter(start_commands.split_command(process.start)), "")
     uses_uv = calls_uv_run(files, root, process.start)
     in_package = project.packaged and (executable in project.scripts or f"/{process.file}".find("/src/") >= 0)

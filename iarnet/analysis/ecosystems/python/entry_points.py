@@ -171,13 +171,14 @@ def _django_process(
     command = _django_server(package.replace("/", "."), asynchronous, port)
     routers = (get_string_literal(module.constants.get("ASGI_APPLICATION")) or "" for module in modules)
     router = next((each for each in routers if re.fullmatch(r"[\w.]+\.\w+", each)), "")
-    if router and "channels" in dependencies and not asynchronous:
-        command = f"uvicorn --host 0.0.0.0 --port {port} {':'.join(router.rsplit('.', 1))}"
+    command_packages = _command_packages(start_commands.split_command(command))
+    if router and "channels" in dependencies:
+        command = f"{_CHANNELS_SERVER} --host 0.0.0.0 --port {port} {':'.join(router.rsplit('.', 1))}"
+        command_packages = _command_packages(["uvicorn"])
     # `collectstatic` may fail: the active settings can depend on the environment and lack `STATIC_ROOT`.
     static = "python manage.py collectstatic --noinput; " if _has_static_root(modules) else ""
     chdir = f"cd {inside} && " if inside else ""
     start = f"{chdir}{static}python manage.py migrate --noinput && {command}"
-    command_packages = _command_packages(start_commands.split_command(command))
     return PythonProcess(
         start,
         "django",
@@ -189,6 +190,8 @@ def _django_process(
     )
 
 
+_CHANNELS_SERVER = "python -c 'import django, uvicorn; django.setup(); uvicorn.main()'"
+"""Sets Django up first, as `runserver` does, because routers often import models before they do so themselves."""
 _DJANGO_SETTINGS = re.compile(r"DJANGO_SETTINGS_MODULE[\"'],\s*[\"']([\w.]+)[\"']")
 
 
@@ -198,11 +201,12 @@ def find_django_settings_module(files: RepoFiles, root: str, start: str) -> str 
     The value comes from `manage.py`, else from the settings next to `wsgi.py`, preferring those for production.
     """
     entries = [files.text(path) or "" for path in files.find_by_name(("wsgi.py", "asgi.py"), root, 3)]
-    skips_entries = "uvicorn " in start and "sgi:" not in start
+    skips_entries = _CHANNELS_SERVER in start or ("uvicorn " in start and "sgi:" not in start)
     if not skips_entries and any("DJANGO_SETTINGS_MODULE" in text for text in entries):
         return None
     script = next(iter(files.find_by_name(("manage.py",), root, 2)), "manage.py")
-    if found := _DJANGO_SETTINGS.search(files.text(script) or ""):
+    routers = [text for text in entries if "ProtocolTypeRouter" in text]
+    if found := _DJANGO_SETTINGS.search("".join([*routers, files.text(script) or ""])):
         return found[1]
     package = _wsgi_package(files, root)
     candidates = (f"{package}/settings{name}" for name in (".py", *(f"/{kind}.py" for kind in _SETTINGS_VARIANTS)))
@@ -300,7 +304,7 @@ def _django_server(package: str, asynchronous: bool, port: int) -> str:
 
 
 def _has_static_root(modules: list[PythonModule]) -> bool:
-    return any("STATIC_ROOT" in module.constants for module in modules)
+    return any(re.search(r"\bSTATIC_ROOT ?[:=]|heroku\.settings\(", module.text) for module in modules)
 
 
 def _web_app_process(
@@ -378,10 +382,7 @@ def _server_command(
     if app.framework in _WSGI_FRAMEWORKS:
         target += ".server" if app.framework == "dash" else "()" if app.factory else ""
         directory_option = f" --chdir {directory}" if directory else ""
-        # One open socket would occupy the only worker (Flask-SocketIO's documentation, "Deployment").
-        has_sockets = "flask-socketio" in dependencies and dependencies.isdisjoint({"eventlet", "gevent"})
-        threads_option = " --threads 100" if has_sockets else ""
-        return f"gunicorn{directory_option}{threads_option} --bind 0.0.0.0:{port} {_quote_target(target)}"
+        return f"gunicorn{directory_option} --bind 0.0.0.0:{port} {_quote_target(target)}"
     if app.framework == "sanic" and not app.factory:
         return f"sanic {target} --host 0.0.0.0 --port {port}"
     return f"python {strip_root_prefix(root, module.path)}"

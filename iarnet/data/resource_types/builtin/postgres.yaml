@@ -26,14 +26,6 @@ settings:
     description: The size of /dev/shm, which parallel queries and index builds use. It counts toward the memory limit.
     default: 64Mi
 component:
-  command:
-    - sh
-    - -fc
-    - >-
-      if [ -n "$IARNET_RESTORE_FILES" ] && [ ! -s "$PGDATA/PG_VERSION" ];
-      then echo "The backup has no database in $PGDATA. It may be of another major version." >&2; exit 1; fi;
-      for parameter in $POSTGRES_PARAMETERS; do set -- "$@" -c "$parameter"; done;
-      exec docker-entrypoint.sh postgres "$@"
   resources:
     shared_memory: "{{shared_memory}}"
   env:

@@ -34,6 +34,11 @@ def test_a_procfile_that_calls_manage_py_keeps_the_migrations(command: str) -> N
     )
 
 
+def test_channels_behind_a_declared_wsgi_server_gets_a_warning() -> None:
+    found = analyze_django(more={"Procfile": "web: gunicorn lab.wsgi"}, needs="channels")
+    assert list_warnings(found) == ["no-websockets"]
+
+
 def test_channels_gets_its_router_and_redis() -> None:
     settings = "ASGI_APPLICATION = 'lab.routing.application'\nLAYER = {'hosts': [('127.0.0.1', 6379)]}\n"
     dockerfile = get_dockerfile(analyze_django(settings, needs="channels\nchannels_redis"))
@@ -45,13 +50,43 @@ def test_channels_gets_its_router_and_redis() -> None:
     ("line", "is_public"),
     [
         (f"urlpatterns += {MEDIA}", True),
+        ("urlpatterns += static('/media/', document_root=MEDIA_ROOT)", True),
+        ("re_path(r'^media/(?P<path>.*)$', serve, {'document_root': settings.MEDIA_ROOT})", True),
+        ("re_path(r'^media/(?P<path>.*)$', login_required(serve), {'document_root': settings.MEDIA_ROOT})", False),
         (f"# urlpatterns += {MEDIA}", False),
         (f"urlpatterns += protect({MEDIA})", False),
         (f"urlpatterns += {MEDIA[:-1]}, view=login_required(serve))", False),
     ],
 )
 def test_uploads_are_served_only_if_they_are_public_in_development(line: str, is_public: bool) -> None:
-    assert f"(urlpatterns, {is_public})" in get_dockerfile(analyze_django(more={"lab/urls.py": line}))
+    assert f"(urlpatterns, {is_public}, " in get_dockerfile(analyze_django(more={"lab/urls.py": line}))
+
+
+@pytest.mark.parametrize(
+    ("urls", "expected"),
+    [
+        ("", ["uploads-not-served"]),
+        ("    path('media/<name>', download),", []),
+        ("    path('', include('notes.urls')),", []),
+    ],
+)
+def test_uploads_that_nothing_serves_are_offered(urls: str, expected: list[str]) -> None:
+    more = {"lab/urls.py": f"urlpatterns = [\n{urls}\n]", "notes/urls.py": f"urlpatterns = [] + {MEDIA}"}
+    assert list_warnings(analyze_django("MEDIA_URL = '/media/'\n", more)) == expected
+
+
+@pytest.mark.parametrize(
+    ("steps", "paths", "warnings"),
+    [
+        ("COPY . .", ["/srv/lab/urls.py"], []),
+        ("COPY . /src\nRUN pip install /src", [], ["files-not-served"]),
+        ("COPY . .\nRUN apt-get install -y nginx", [], []),
+    ],
+)
+def test_files_behind_the_repositorys_dockerfile(steps: str, paths: list[str], warnings: list[str]) -> None:
+    dockerfile = f"FROM python:3.12\nWORKDIR /srv\n{steps}\nEXPOSE 8000\nCMD gunicorn -b :8000 lab.wsgi\n"
+    found = analyze_django(more={"Dockerfile": dockerfile})
+    assert ([each.path for each in found.components[0].files], list_warnings(found)) == (paths, warnings)
 
 
 def test_only_settings_that_nothing_overrides_get_a_warning() -> None:
