@@ -84,6 +84,10 @@ class ComponentDraft:
         """Add a warning about this component."""
         self.warnings.append(AnalysisWarning(code=code, message=message, file=file, line=line))
 
+    def note(self, code: str, message: str, file: str | None = None, line: int | None = None) -> None:
+        """Add a warning of severity `info`, which needs no action."""
+        self.warnings.append(AnalysisWarning(code=code, message=message, file=file, line=line, severity="info"))
+
     def set_default_env(self, name: str, value: str | None, secret: str | None = None) -> None:
         """Set an environment variable unless it already has a value or a secret."""
         known = self.env.get(name)
@@ -232,7 +236,7 @@ class ComponentDraft:
             return
         formatted = (_format_fact(known), _format_fact(value))
         location = source or FieldEvidence(name, "", "")
-        self.warn(
+        self.note(  # The declaration applies. If the process opens another port, its first start shows that.
             "contradiction",
             f"{self.name}: {name} is declared as {formatted[0]}, but {detector or 'the code'} indicates "
             f"{formatted[1]}.",

@@ -195,9 +195,7 @@ def _enrich_from_source(
         profile = detect_bind_mounted_project(files, detect_project, draft, start)
     if build and not start and profile and profile.generated_dockerfile and has_no_start_command(files, build):
         message = f"Neither {build.dockerfile} nor its base image has a start command. Using a generated Dockerfile."
-        draft.warnings.append(
-            AnalysisWarning(code="no-start-command", message=message, file=build.dockerfile, severity="info")
-        )
+        draft.note("no-start-command", message, build.dockerfile)
         del draft.facts["build"]
         build, facts = None, {}
     declared = draft.facts.get("kind")
@@ -292,7 +290,7 @@ def _add_compile_stage(
     if not source:
         return
     message = f"{path} copies {source}, a build artifact that is not in the repository. It is compiled first."
-    draft.warnings.append(AnalysisWarning(code="prebuilt-artifact", message=message, file=path, severity="info"))
+    draft.note("prebuilt-artifact", message, path)
     compiled = profile.compile_step if profile and profile.context == build.context else None
     dockerfile_text = prepend_compile_stages(files.text(path) or "", source, compiled) if compiled else None
     if dockerfile_text:
@@ -371,7 +369,7 @@ def _select_dockerfile(files: RepoFiles, draft: ComponentDraft, dockerfile_of: d
         return
     draft.facts.pop("build", None)
     if build and build.dockerfile:
-        draft.warn("no-dockerfile", f"{draft.name}: {build.dockerfile} does not exist. Using a generated Dockerfile.")
+        draft.note("no-dockerfile", f"{draft.name}: {build.dockerfile} does not exist. Using a generated Dockerfile.")
         return
     path = dockerfile_of.get(draft.root or ".")
     if path:
@@ -470,9 +468,7 @@ def _clear_entrypoint_for_procfile(files: RepoFiles, draft: ComponentDraft) -> N
             f"{draft.name} runs its Procfile line without the image's ENTRYPOINT ({entrypoint[:100]}). "
             f"To use one, pass `--set {draft.name}.entrypoint=COMMAND`."
         )
-        draft.warnings.append(
-            AnalysisWarning(code="skipped", message=message, file=build.dockerfile, severity="info")
-        )
+        draft.note("skipped", message, build.dockerfile)
 
 
 def _is_service_client(app: AppDraft, draft: ComponentDraft, service: BackingService, start: str) -> bool:

@@ -46,6 +46,7 @@ from iarnet.analysis.passes.localhost_service_urls import rewrite_localhost_urls
 from iarnet.analysis.passes.missing_php_includes import warn_about_missing_php_includes
 from iarnet.analysis.passes.mongodb_auth import configure_mongodb_auth
 from iarnet.analysis.passes.nginx_proxy import add_nginx_proxies
+from iarnet.analysis.passes.outside_files import add_outside_files
 from iarnet.analysis.passes.platform_schedules import add_platform_schedules
 from iarnet.analysis.passes.public_settings import review_public_settings
 from iarnet.analysis.passes.public_url_env import rewrite_nextjs_public_urls, set_public_url_env
@@ -118,6 +119,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     bind_all_interfaces,
     serve_django_files,
     symlink_case_mismatched_paths,
+    add_outside_files,  # After every pass that adds a volume.
     chown_dockerfile_volumes,  # Inlines the repository's Dockerfile, which earlier passes would take as generated.
     # Warnings, then whatever is still unset.
     warn_about_other_entry_points,

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from posixpath import dirname
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
-from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.base import FieldEvidence, ProjectProfile, RepoFiles
 from iarnet.analysis.directory_roles import find_manifests
 from iarnet.analysis.ecosystems.entry_ranking import (
     ALTERNATIVE_FIELD,
@@ -15,6 +15,8 @@ from iarnet.analysis.ecosystems.entry_ranking import (
     rank_entry_path,
 )
 from iarnet.analysis.ecosystems.manifests import join_path
+from iarnet.analysis.ecosystems.server_commands import expand_scripts, parse_server_command
+from iarnet.analysis.port_resolution import SCRIPT_FACT
 from iarnet.analysis.project_discovery import ProjectDetector
 
 _INTERPRETERS = {".py": "python", ".js": "node", ".mjs": "node", ".cjs": "node", ".ts": "tsx", ".rb": "ruby"}
@@ -23,7 +25,8 @@ _INTERPRETERS = {".py": "python", ".js": "node", ".mjs": "node", ".cjs": "node",
 def apply_chosen_commands(
     files: RepoFiles, detect_project: ProjectDetector, app: AppDraft, commands: Mapping[str, str]
 ) -> None:
-    """Analyze a component with the user's command if that selects another candidate, or if no project was found.
+    """Analyze a component with the user's command if that selects another candidate or a Node.js development server,
+    or if no project was found.
 
     `commands` holds the `command` overrides by component name. Any other override only replaces the image's command.
     """
@@ -38,6 +41,13 @@ def apply_chosen_commands(
         elif draft and draft.root and command in _list_alternatives(detect_project(draft.root)).values():
             draft.facts["start_command"] = command
             detect_project.keep_workers(draft.root, command)
+        elif draft and draft.root and (project := detect_project(draft.root)) and project.ecosystem == "node":
+            expanded = expand_scripts(files, draft.root, command)
+            if parse_server_command(expanded).default:  # It needs Node.js and the development dependencies.
+                draft.facts["start_command"] = command
+                detect_project.keep_workers(draft.root, command)
+                source = FieldEvidence(SCRIPT_FACT, expanded[-500:], join_path(draft.root, "package.json"))
+                draft.add_evidence(source, "ports")
 
 
 def warn_about_other_entry_points(_files: RepoFiles, app: AppDraft) -> None:

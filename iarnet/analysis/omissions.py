@@ -14,7 +14,7 @@ from posixpath import basename, dirname, join, relpath
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.background_workers import find_missing_processes
 from iarnet.analysis.backing_services import find_service_by_image
-from iarnet.analysis.base import DeclarationReader, DeclarationResult, DeclaredComponent, RepoFiles
+from iarnet.analysis.base import DeclarationReader, DeclarationResult, DeclaredComponent, ProjectProfile, RepoFiles
 from iarnet.analysis.component_enrichment import enrich_components
 from iarnet.analysis.component_names import did_you_mean, make_unique_name, name_from_directory
 from iarnet.analysis.declaration_merge import read_declaration, to_component_draft
@@ -24,6 +24,7 @@ from iarnet.analysis.declarations.dockerfile import reader as dockerfiles
 from iarnet.analysis.declarations.dockerfile.copy_paths import is_copied_by_build
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
 from iarnet.analysis.directory_roles import find_manifests, is_auxiliary_dir, rank_auxiliary_dir
+from iarnet.analysis.ecosystems.server_commands import expand_scripts
 from iarnet.analysis.project_discovery import ProjectDetector, find_directory_owner
 from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import LEFT_OUT_WARNING, AnalysisWarning
@@ -157,11 +158,12 @@ class _OmissionResolver:
                 profile = self.detect_project(directory)
         if profile and profile.runnable and profile.generated_dockerfile:
             owner = find_directory_owner(self.files, self.app.drafts, directory)
-            if not (owner or profile.dependencies) and profile.kind == "static":
-                # These files need no build, and a server's image already has them.
-                owner = next((d.name for d in self.app.drafts if d.port and _copies(self.files, d, directory)), None)
+            if not owner and profile.kind == "static":
+                servers = (d for d in self.app.drafts if d.port)
+                owner = next((d.name for d in servers if _has_front_end(self.files, d, profile)), None)
             reason = f"it is part of {owner}" if owner else ""
-            expected = bool(owner) or directory == "." or is_auxiliary_dir(directory)
+            is_parent = directory == "." or any(f"{root}".startswith(f"{directory}/") for root in self._roots())
+            expected = bool(owner) or is_parent or is_auxiliary_dir(directory)
             draft = ComponentDraft(name_from_directory(directory), directory)
             manifest = find_manifests(self.files, directory, 1)[0]
             self._offer(directory, draft, manifest, reason=reason, expected=expected)
@@ -229,12 +231,16 @@ class _OmissionResolver:
         return any(warning.file == path and code in ("", warning.code) for warning in warnings)
 
 
-def _copies(files: RepoFiles, draft: ComponentDraft, directory: str) -> bool:
+def _has_front_end(files: RepoFiles, draft: ComponentDraft, site: ProjectProfile) -> bool:
+    """Return whether a server's Dockerfile builds the site, or copies it and it needs no build."""
     build = draft.build
     if not (build and build.dockerfile):
         return False
-    target = join(read_image_workdir(files, build) or "/", relpath(directory, build.context))
-    return is_copied_by_build(files, build, directory, target)
+    path = relpath(site.root, build.context)
+    if not (site.dependencies or site.framework):
+        return is_copied_by_build(files, build, site.root, join(read_image_workdir(files, build) or "/", path))
+    steps = re.sub(r"(?m)^\s*#.*", "", files.text(build.dockerfile) or "")
+    return basename(path) in re.split(r"[^\w.-]+", expand_scripts(files, build.context, steps))
 
 
 def _is_same_component(declared: DeclaredComponent, draft: ComponentDraft) -> bool:

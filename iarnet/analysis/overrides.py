@@ -25,6 +25,7 @@ from iarnet.analysis.declarations.rollout import ROLLOUT_KEYS
 from iarnet.analysis.declarations.schedules import SCHEDULE_KEYS, create_schedule, set_schedule_fields
 from iarnet.analysis.ecosystems.server_commands import (
     ServerCommand,
+    bind_server_command,
     format_port_value,
     parse_port_value,
     parse_server_command,
@@ -38,7 +39,7 @@ from iarnet.analysis.graph_overrides import (
     is_graph_key,
     list_removed_components,
 )
-from iarnet.analysis.port_resolution import COMMAND_PORT_FACT, PORT_VARIABLE_FACT
+from iarnet.analysis.port_resolution import COMMAND_PORT_FACT, PORT_VARIABLE_FACT, SCRIPT_FACT
 from iarnet.analysis.rollout_overrides import APP_ROLLOUT_PREFIX, apply_rollout_overrides
 from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence
@@ -351,16 +352,21 @@ def _reconcile_port(
     old, port = original.port.port, component.port.port
     facts = {e.fact.removeprefix(f"{name}."): e.value for e in analysis.evidence if e.detector == "ports"}
     command = ServerCommand(parse_port_value(facts.get(COMMAND_PORT_FACT, "")), facts.get(PORT_VARIABLE_FACT))
-    if f"{name}.command" in values:
-        parsed = parse_server_command(values[f"{name}.command"])
+    if chosen := values.get(f"{name}.command", ""):
+        parsed = parse_server_command(facts.get(SCRIPT_FACT, chosen))
         command = parsed if parsed.listens else ServerCommand(variable=command.variable)
     elif port == old:
         command = ServerCommand(variable=command.variable)
     overridden = {v.name: v.value or "" for v in component.env if v not in original.env}
     selected = command.port or parse_port_value(overridden.get(command.variable or "", ""))
     if f"{name}.port" not in values and port == old:
-        port = selected or (not command.variable and command.default) or old
+        is_settable = command.variable == "PORT" or (command.variable and analysis.find_port_declaration(name))
+        port = selected or (not is_settable and command.default) or old
         component = _update(component, **_override_port(component, str(port)))
+    if chosen and (bound := bind_server_command(chosen, facts.get(SCRIPT_FACT, chosen), port)) != chosen:
+        component = _update(component, command=command_to_argv(bound, "command"))
+    if command.host_variable and command.host_variable not in overridden:
+        component = _with_env(component, EnvVar(name=command.host_variable, value="0.0.0.0"))
     stale = [v.name for v in component.env if v.name == "PORT" and v.value == str(old)]
     for variable in {*stale, "" if command.port else command.variable or ""} - {"", *overridden}:
         if port != old or f"{name}.command" in values:

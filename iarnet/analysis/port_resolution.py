@@ -19,7 +19,7 @@ from iarnet.analysis.ecosystems.server_commands import (
 from iarnet.analysis.service_catalog import BACKING_SERVICES
 from iarnet.models.component import Port
 
-PORT_VARIABLE_FACT, COMMAND_PORT_FACT = "port_variable", "command_port"
+PORT_VARIABLE_FACT, COMMAND_PORT_FACT, SCRIPT_FACT = "port_variable", "command_port", "script"
 """Evidence that tells overrides how a component's port is set."""
 _CLIENT_PORTS = {"22", "25", "465", "587", *(str(service.port) for service in BACKING_SERVICES)}
 
@@ -75,7 +75,7 @@ def resolve_port(
         if ports != exposed or detectors - {"dockerfile"}:
             draft.warn("contradiction", f"{message}If it listens there, pass --set {draft.name}.port={port}.")
             return profile and replace(profile, ports=())
-        draft.warn("contradiction", f"{message}Using {port}.")
+        draft.note("contradiction", f"{message}Using {port}.")
         ports = ports[1:] if len(ports) == 1 else ports
         draft.evidence = [e for e in draft.evidence if e.fact != f"{draft.name}.ports"]
     is_decided = bool(port or (command.default and not ports))

@@ -1,6 +1,5 @@
 """Discovery of the directories that contain a runnable project, when no file declares the whole application."""
 
-import json
 import posixpath
 import re
 from collections.abc import Sequence
@@ -18,6 +17,8 @@ from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alia
 from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, list_copied_paths
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
 from iarnet.analysis.ecosystems.local_packages import find_local_packages
+from iarnet.analysis.ecosystems.manifests import join_path, read_json
+from iarnet.analysis.ecosystems.python.module_names import find_manage_script
 from iarnet.analysis.ecosystems.server_commands import expand_scripts, parse_server_command
 from iarnet.analysis.ecosystems.shell_script import extract_script_command
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
@@ -191,6 +192,9 @@ def find_directory_owner(files: RepoFiles, drafts: Sequence[ComponentDraft], dir
         if not draft.facts.get("ports") or find_service_by_image(draft.facts.get("image", "")):
             paths = [path for path in paths if path != "."]
         paths += draft.profile.frontend_dirs if draft.profile else ()
+        if draft.profile and draft.profile.framework == "django":
+            script = find_manage_script(files, draft.profile.root)
+            paths += [directory] if script == f"{directory}/manage.py" and directory != draft.root else []
         if build := draft.build:
             sources = list_copied_paths(files, build.dockerfile) if build.dockerfile else ()
             paths += {posixpath.normpath(f"{build.context}/{source}") for source in sources} - {build.context}
@@ -213,16 +217,17 @@ def _candidate_directories(files: RepoFiles) -> dict[str, _Directory]:
 
     If there are too many, those with a manifest or a Dockerfile are preferred.
     """
-    found = {"."} | {dirname(path) or "." for path in find_manifests(files, ".", _MAX_MANIFEST_DEPTH)}
-    for directory in files.directories(_MAX_DEPTH):
+    # Depth counts from the directory that holds all projects, so that moving them together changes nothing.
+    shared = posixpath.commonpath([*map(dirname, find_manifests(files, ".", 2 * _MAX_MANIFEST_DEPTH))] or [""])
+    offset = len(shared.split("/")) if shared else 0
+    manifests = find_manifests(files, ".", _MAX_MANIFEST_DEPTH + offset)
+    found = {"."} | {dirname(path) or "." for path in manifests}
+    for directory in files.directories(_MAX_DEPTH + offset):
         if directory not in found:
             parts = directory.split("/")
             found.update("/".join(parts[: depth + 1]) for depth in range(len(parts)))
     if len(found) > _MAX_DIRECTORIES:
-        promising = {
-            dirname(path) or "."
-            for path in [*find_manifests(files, ".", _MAX_MANIFEST_DEPTH), *find_runnable_dockerfiles(files)]
-        }
+        promising = {dirname(path) or "." for path in [*manifests, *find_runnable_dockerfiles(files)]}
         found = set(sorted(found, key=lambda path: (path not in promising, path.count("/"), path))[:_MAX_DIRECTORIES])
     ordered = sorted(found, key=lambda path: (path != ".", path.count("/"), path))
     return {path: _Directory(path) for path in ordered}
@@ -301,11 +306,7 @@ def _choose_roots(
                 chosen.append(directory)
     frontend_dirs = {path for directory in chosen if directory.profile for path in directory.profile.frontend_dirs}
     chosen = [directory for directory in chosen if directory.path not in frontend_dirs]
-    root = next((directory for directory in chosen if directory.path == "."), None)
-    own = root and (root.dockerfiles or _own_processes(root) or (root.profile and root.profile.framework))
-    if root and not own and len(chosen) > 1 and _is_launcher(files, root, chosen):
-        chosen.remove(root)
-    return chosen
+    return [directory for directory in chosen if not _is_launcher(files, directory, chosen)]
 
 
 def _is_packaging_only(directory: _Directory) -> bool:
@@ -347,32 +348,22 @@ def _is_ancestor(upper: str, lower: str) -> bool:
     return upper != lower and (upper == "." or lower.startswith(upper + "/"))
 
 
-def _is_workspace_root(files: RepoFiles) -> bool:
-    """Return whether the repository root is a workspace root, which only starts its members."""
-    if any(files.exists(name) for name in _WORKSPACE_FILES):
-        return True
-    try:
-        manifest = json.loads(files.text("package.json") or "{}")
-    except (ValueError, RecursionError):
+def _is_launcher(files: RepoFiles, root: _Directory, chosen: list[_Directory]) -> bool:
+    """Return whether a directory only starts the projects below it, as the root of a workspace does."""
+    members = {directory.path for directory in chosen if _is_ancestor(root.path, directory.path)}
+    profile = root.profile
+    if not members or root.dockerfiles or _own_processes(root) or (profile and profile.framework):
         return False
-    return isinstance(manifest, dict) and bool(manifest.get("workspaces"))
-
-
-def _starts_other_projects(root: _Directory, chosen: list[_Directory]) -> bool:
-    """Return whether the root only starts projects in other directories, as in `npm --prefix api start`."""
-    command = ((root.profile and root.profile.generated_dockerfile) or "").rpartition("CMD ")[2]
-    started = {posixpath.normpath(path) for path in _CHANGE_DIRECTORY.findall(command)}
-    return bool(started & {directory.path for directory in chosen}) or '"-r", "start"' in command
-
-
-def _is_launcher(files: RepoFiles, root: _Directory, others: list[_Directory]) -> bool:
-    """Return whether the root project is only a development launcher for the other projects."""
-    return _is_workspace_root(files) or _starts_other_projects(root, others) or _is_shell_script(root)
-
-
-def _is_shell_script(root: _Directory) -> bool:
-    """Return whether the root is a shell script. Next to other projects, it starts them in development."""
-    return root.profile is not None and root.profile.ecosystem == "shell"
+    is_workspace = any(files.exists(join_path(root.path, name)) for name in _WORKSPACE_FILES)
+    if is_workspace or read_json(files, join_path(root.path, "package.json")).get("workspaces"):
+        return True
+    if profile is None:
+        return False
+    command = (profile.generated_dockerfile or "").rpartition("CMD ")[2]
+    started = {posixpath.normpath(join_path(root.path, path)) for path in _CHANGE_DIRECTORY.findall(command)}
+    if not has_manifest(files, root.path):
+        started |= {dirname(source.file) for source in profile.evidence if source.field == "start_command"}
+    return bool(started & members) or '"-r", "start"' in command or profile.ecosystem == "shell"
 
 
 _CHANGE_DIRECTORY = re.compile(r"(?:--prefix|--cwd|--dir|-C|\bcd)[\s=\",]{1,6}([\w./-]{1,100})")

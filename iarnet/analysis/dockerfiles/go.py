@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import dataclass
+from posixpath import normpath
 
 from iarnet.analysis.dockerfiles import instructions
 from iarnet.analysis.dockerfiles.node import NodeBuild, frontend_build_stage
@@ -17,7 +18,6 @@ class GoBuild:
         directory: The module directory, relative to the build context.
         needs_mod_init: The project has no `go.mod`.
         replaces: The module has `replace` directives that point to local directories.
-        assets: Directories that the program may read at run time.
         frontend: The build of an embedded front end, and the path in the context where the program expects its
             output.
         data_dirs: Directories in the image that the program writes to.
@@ -33,7 +33,6 @@ class GoBuild:
     vendored: bool = False
     cgo: bool = False
     replaces: bool = False
-    assets: tuple[str, ...] = ()
     port: int | None = None
     env: tuple[tuple[str, str], ...] = ()
     frontend: tuple[NodeBuild, str] | None = None
@@ -44,9 +43,10 @@ GO_BINARY_PATH = "/out/program"
 
 
 def generate_go_dockerfile(build: GoBuild) -> str:
-    """Generate a Dockerfile for a Go program, which runs as user 10001 and owns `/app`."""
+    """Generate a Dockerfile for a Go program, which runs as user 10001 and owns the module's files in `/app`."""
     return instructions.join_lines(
         *go_build_stages(build, "build"),
+        instructions.remove_sources_step("go", "vendor"),
         "",
         "FROM busybox:stable",
         "COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt",
@@ -54,7 +54,7 @@ def generate_go_dockerfile(build: GoBuild) -> str:
         instructions.env_instruction(dict(build.env)),
         "RUN mkdir -p /app && chown 10001:10001 /app",
         "WORKDIR /app",
-        *(_copy_asset(build, name) for name in build.assets),
+        f"COPY --from=build --chown=10001:10001 {json.dumps([normpath(f'/src/{build.directory}'), '/app'])}",
         instructions.create_writable_dirs(build.data_dirs),
         f"COPY --from=build {json.dumps([GO_BINARY_PATH, f'/app/{build.binary}'])}",
         "USER 10001",
@@ -110,8 +110,3 @@ def _build_command(build: GoBuild) -> list[str]:
         GO_BINARY_PATH,
         *build.package,
     ]
-
-
-def _copy_asset(build: GoBuild, name: str) -> str:
-    source = name if build.directory == "." else f"{build.directory}/{name}"
-    return f"COPY --chown=10001:10001 {json.dumps([source, name])}"

@@ -69,6 +69,15 @@ def create_writable_dirs(directories: tuple[str, ...]) -> str | None:
     return f"RUN mkdir -p {quoted} && chown 10001:10001 {quoted}" if directories else None
 
 
+def remove_sources_step(extension: str, *directories: str) -> str:
+    """Return a `RUN` instruction that leaves only what a compiled program may read in the working directory.
+
+    Hidden files go too: they configure development tools, or hold a developer's settings.
+    """
+    empty = "find . -mindepth 1 -type d -empty -delete"
+    return f"RUN rm -rf {' '.join(directories)} .[!.]* && find . -type f -name '*.{extension}' -delete && {empty}"
+
+
 def runtime_uid(dockerfile: str) -> str:
     """Return the UID in the last numeric `USER` instruction, or an empty string."""
     return next(iter(_USER.findall(dockerfile)[-1:]), "")

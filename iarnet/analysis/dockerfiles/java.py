@@ -1,6 +1,8 @@
 """Dockerfile generation for Java applications: built with Maven or Gradle, run on a JRE."""
 
+import json
 from dataclasses import dataclass
+from posixpath import normpath
 
 from iarnet.analysis.dockerfiles import instructions
 
@@ -61,12 +63,15 @@ def generate_java_dockerfile(build: JavaBuild) -> str:
     stage = _maven_stage(build) if build.tool == "maven" else _gradle_stage(build)
     return instructions.join_lines(
         *stage,
+        None if build.directory == "." else f"WORKDIR /src/{build.directory}",
+        instructions.remove_sources_step("java", "target", "build"),
         "",
         f"FROM eclipse-temurin:{build.version}-jre",
         "ENV JAVA_TOOL_OPTIONS=-XX:MaxRAMPercentage=75 HOME=/app",
         "RUN mkdir -p /app && chown 10001:10001 /app",
         instructions.create_writable_dirs(build.data_dirs),
         "WORKDIR /app",
+        f"COPY --from=build --chown=10001:10001 {json.dumps([normpath(f'/src/{build.directory}'), '/app'])}",
         "COPY --from=build --chown=10001:10001 /out /app",
         "USER 10001",
         instructions.expose_instruction(build.port),

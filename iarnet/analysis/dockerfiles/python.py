@@ -1,6 +1,7 @@
 """Dockerfile generation for Python applications: a virtual environment built in one stage and run in the next."""
 
 import json
+import shlex
 from dataclasses import dataclass
 
 from iarnet.analysis.dockerfiles import instructions
@@ -14,9 +15,10 @@ class PythonBuild:
     """Inputs of a Python Dockerfile.
 
     Attributes:
+        locked: The project lists every package with its version. Other packages are installed around them.
         manifests: The files needed to install dependencies, relative to the build context.
         packages: Requirements to install if there is no `requirements` file.
-        extra_requirements: Requirements that are resolved together with the project's own.
+        extra_requirements: Packages and version caps that the manifests omit.
         system_packages: Operating system packages that the project lists, possibly for another distribution.
         start_packages: Packages that the start command needs but the manifests do not list.
         vcs: A dependency is installed from a Git repository.
@@ -62,9 +64,7 @@ def generate_python_dockerfile(build: PythonBuild) -> str:
         "WORKDIR /app",
         instructions.env_instruction(dict.fromkeys(build.version_variables, "0.0.0")),
         *_dependency_steps(build),
-        instructions.format_run_instruction("pip", "install", *build.start_packages)
-        if build.start_packages
-        else None,
+        _added_packages_step(build),
         *_project_steps(build),
         "",
         f"FROM python:{build.version}-slim",
@@ -112,26 +112,21 @@ def _dependency_steps(build: PythonBuild) -> list[str]:
             ]
         return [environment, *copy, instructions.format_run_instruction(*_UV_SYNC, "--no-install-project")]
     if build.manager == "poetry":
-        return [
-            *copy,
-            instructions.format_run_instruction(
-                "poetry", "install", "--only", "main", "--no-root", "--no-interaction", "--no-cache"
-            ),
-        ]
-    if build.manager == "pdm":
-        export = instructions.format_run_instruction("pdm", "export", "--prod", "--output", "/tmp/requirements.txt")
-        return [
-            *copy,
-            export,
-            instructions.format_run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
-        ]
-    if build.manager == "pipenv":
-        export = "RUN pipenv requirements --hash > /tmp/requirements.txt"
-        return [
-            *copy,
-            export,
-            instructions.format_run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
-        ]
+        install = ("poetry", "install", "--only", "main", "--no-root", "--no-interaction", "--no-cache")
+        return [*copy, "ENV POETRY_INSTALLER_RE_RESOLVE=false", instructions.format_run_instruction(*install)]
+    if build.manager in ("pdm", "pipenv"):
+        # pip requires a hash of every package or of none, and a Git checkout has none.
+        export = {
+            "pdm": f"pdm export --prod{' --no-hashes' * build.vcs} --output",
+            "pipenv": f"pipenv requirements{' --hash' * (not build.vcs)} >",
+        }[build.manager]
+        path = "/tmp/requirements.txt"
+        return [*copy, f"RUN {export} {path}", instructions.format_run_instruction(*_PIP_EXACT, path)]
+    if build.requirements and build.locked:
+        # A list of versions that was written by hand lacks the indirect dependencies.
+        resolve = shlex.join(("pip", "install", "--requirement", build.requirements, *build.extra_requirements))
+        complete = f'RUN case "$(pip check)" in *"not installed"*) {resolve};; esac'
+        return [*copy, instructions.format_run_instruction(*_PIP_EXACT, build.requirements), complete]
     if build.requirements:
         return [
             *copy,
@@ -144,6 +139,17 @@ def _dependency_steps(build: PythonBuild) -> list[str]:
 
 
 _UV_SYNC = ("uv", "sync", "--frozen", "--no-dev", "--inexact")
+_PIP_EXACT = ("pip", "install", "--no-deps", "--requirement")
+
+
+def _added_packages_step(build: PythonBuild) -> str | None:
+    """Install what the manifests omit. Constraints make pip choose versions that work with the locked ones."""
+    if not build.locked:
+        install = instructions.format_run_instruction("pip", "install", *build.start_packages)
+        return install if build.start_packages else None
+    packages = shlex.join((*build.start_packages, *(build.extra_requirements if build.manager == "pip" else ())))
+    freeze = "pip list --format freeze --exclude setuptools > /tmp/locked.txt"
+    return f"RUN {freeze} && pip install --constraint /tmp/locked.txt {packages}" if packages else None
 
 
 def _project_steps(build: PythonBuild) -> list[str]:

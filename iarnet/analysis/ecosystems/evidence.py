@@ -20,3 +20,7 @@ class EvidenceCollector:
     def warn(self, code: str, message: str, file: str | None = None, line: int | None = None) -> None:
         """Record a warning with its code and location."""
         self.warnings.append(AnalysisWarning(code=code, message=message, file=file, line=line))
+
+    def note(self, code: str, message: str, file: str | None = None, line: int | None = None) -> None:
+        """Record a warning of severity `info`, which needs no action."""
+        self.warnings.append(AnalysisWarning(code=code, message=message, file=file, line=line, severity="info"))

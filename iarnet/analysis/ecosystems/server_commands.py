@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import dataclass
+from itertools import compress
 from posixpath import basename
 
 from iarnet.analysis.base import RepoFiles
@@ -14,16 +15,37 @@ FRAMEWORK_PORT_VARIABLES = {
     "spring-boot": ("SERVER_PORT",), "quarkus": ("QUARKUS_HTTP_PORT",), "micronaut": ("MICRONAUT_SERVER_PORT",),
 }  # fmt: skip
 """The variables that a framework reads without any code in the project, highest precedence first."""
-_SERVER_TOOLS = {
-    "flask run": (5000, "FLASK_RUN_PORT"), "uvicorn": (8000, "UVICORN_PORT"), "gunicorn": (8000, "PORT"),
-    "streamlit run": (8501, "STREAMLIT_SERVER_PORT"), "waitress-serve": (8080, None), "http.server": (8000, None),
-    "http-server": (8080, "PORT"), "serve": (3000, "PORT"), "vite preview": (4173, None),
-    "sirv": (8080, "PORT"),
-}  # fmt: skip
-"""The default port and the port variable of programs that only serve, from their documentation."""
-_HOST_VARIABLES = {"sirv": "HOST"}
-"""The variable that sets the address of those programs that listen on localhost by default."""
-_LAUNCHER = re.compile(r"(?:(?:ba)?sh -c |exec |python[\d.]{0,5} -m |npx (?:-y |--yes )?){0,4}(?:\S{0,200}/)?")
+_HOST_AND_PORT = ("--host 0.0.0.0", "--port {}")
+_SERVER_TOOLS: dict[str, tuple[int, str | None, str | tuple[str, str] | None]] = {
+    r"flask(?: --?(?:app|A|env-file|e)[ =]\S+| --debug)* run": (5000, "FLASK_RUN_PORT", "FLASK_RUN_HOST"),
+    "uvicorn": (8000, "UVICORN_PORT", "UVICORN_HOST"),
+    "gunicorn": (8000, "PORT", None),
+    "streamlit run": (8501, "STREAMLIT_SERVER_PORT", None),
+    "waitress-serve": (8080, None, None),
+    "http-server": (8080, "PORT", None),
+    r"http\.server": (8000, None, None),
+    r"(?:manage\.py|django-admin|django) runserver(?:_plus)?": (8000, None, ("", "0.0.0.0:{}")),
+    "fastapi dev|artisan serve": (8000, None, _HOST_AND_PORT),
+    "serve": (3000, "PORT", None),
+    "sirv": (8080, "PORT", "HOST"),
+    "vite preview": (4173, None, _HOST_AND_PORT),
+    "vite(?! build| optimize)": (5173, None, _HOST_AND_PORT),
+    "astro (?:dev|preview)": (4321, None, _HOST_AND_PORT),
+    "ng serve": (4200, None, _HOST_AND_PORT),
+    "next (?:dev|start)|react-scripts start": (3000, "PORT", None),
+    "nux[ti] dev": (3000, "PORT", "HOST"),
+    "rails s(?:erver)?": (3000, "PORT", "BINDING"),
+}
+"""Programs that only serve, from their documentation: the default port, the port variable, and for those that listen
+on localhost by default, the variable for the address or the arguments for the address and the port."""
+_LAUNCHER = re.compile(
+    r"(?:(?:\S{0,200}/)?(?:(?:ba)?sh -c|(?:bundle |pnpm )?exec|python[\d.]{0,5}(?: -u)?(?: -m)?|php|yarn|pnpm"
+    r"|npx(?: -y| --yes)?) ){0,4}(?:\S{0,200}/)?"
+)
+_DJANGO_ADDRESS = re.compile(
+    r"(\brunserver(?:_plus)? (?:-\S{1,80} ){0,4})(?:localhost:|127\.0\.0\.1:)?(?=[\d$]\w{1,4}\b(?![.:]))"
+)
+_LOOPBACK_OPTION = re.compile(r"( (?:--host(?:name)?|--bind(?:ing)?|-[bhH])[ =])(?:localhost|127\.0\.0\.1)\b")
 _PACKAGE_SCRIPT = re.compile(r"\b(?:npm|pnpm|yarn|bun|deno) (?:run |run-script |task )?([\w:.-]{1,80})(?: --(?= ))?")
 _SHELL_SCRIPT = re.compile(r"(?<!\S)(\S{1,200}\.sh)(?!\S)(.*)")
 _SEVERAL_PROCESSES = re.compile(r"(?<![&>])&(?![&>])|\b(?:nginx|caddy|supervisord|concurrently|run-p|npm-run-all)\b")
@@ -42,6 +64,7 @@ class ServerCommand:
         starts_several: The command starts other processes too, such as a proxy that owns the exposed port.
         is_background: The command is that of a worker or a job.
         host_variable: The environment variable without which the server listens only on localhost.
+        arguments: The arguments that the server lacks to listen on all interfaces, with `{}` for the port.
     """
 
     port: int | None = None
@@ -50,6 +73,7 @@ class ServerCommand:
     starts_several: bool = False
     is_background: bool = False
     host_variable: str | None = None
+    arguments: str = ""
 
     @property
     def listens(self) -> bool:
@@ -61,7 +85,8 @@ def parse_server_command(command: str) -> ServerCommand:
     """Return the port settings of the last simple command, which is the one that keeps running."""
     *setup, last = re.split(r"&&|;|\n", re.sub(r"[\"']", "", command[-start_commands.MAX_COMMAND_CHARS :]).strip())
     program = _LAUNCHER.sub("", " ".join(start_commands.split_command(last)), count=1)
-    default, variable = next((v for k, v in _SERVER_TOOLS.items() if f"{program} ".startswith(f"{k} ")), (None, None))
+    tools = (tool for name, tool in _SERVER_TOOLS.items() if re.match(rf"(?:{name})(?!\S)", program))
+    default, variable, host = next(tools, (None, None, None))
     port = start_commands.parse_port(last)
     if named := start_commands.parse_port_variable(last):
         port, variable, default = None, named, port
@@ -69,8 +94,27 @@ def parse_server_command(command: str) -> ServerCommand:
     port = port or (parse_port_value(exported[-1].partition("=")[2]) if exported else None)
     is_background = bool(start_commands.infer_component_kind(last) or _BACKGROUND_NAME.search(last))
     starts_several = bool(_SEVERAL_PROCESSES.search(command[:20_000]))
-    host_variable = _HOST_VARIABLES.get(program.partition(" ")[0])
-    return ServerCommand(port, variable, default, starts_several, is_background, host_variable)
+    needed = (" --host" not in last, not (port or named)) if isinstance(host, tuple) else ()
+    arguments = " ".join(compress(host or (), needed)).strip()
+    host_variable = host if isinstance(host, str) and not re.search(r" (?:--host|--binding|-[bh]\b)", last) else None
+    return ServerCommand(port, variable, default, starts_several, is_background, host_variable, arguments)
+
+
+def bind_server_command(command: str, expanded: str, port: int) -> str:
+    """Return a command with the arguments that make its development server listen on `port` on all interfaces.
+
+    `expanded` is the command with the text of its scripts. A server in a shell script cannot be given arguments.
+    """
+    server = parse_server_command(expanded)
+    if not server.default or server.starts_several:
+        return command
+    last = re.split(r"&&|;|\n", command.rstrip())[-1]
+    head = command.rstrip().removesuffix(last)
+    last = _DJANGO_ADDRESS.sub(r"\g<1>0.0.0.0:", _LOOPBACK_OPTION.sub(r"\g<1>0.0.0.0", last))
+    if server.arguments and not re.search(r"\.sh\b|[|>#]|[\"']$", last):
+        separator = " --" if re.search(r"\bnpm ", last) and " -- " not in last else ""
+        last += f"{separator} {server.arguments.format(port)}"
+    return head + last
 
 
 def expand_scripts(files: RepoFiles, root: str, command: str) -> str:

@@ -1,9 +1,14 @@
 """Servers that bind to localhost only, and so are unreachable in a container, or that accept only certain hosts."""
 
+import json
 import re
+import shlex
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.declarations.dockerfile.stages import read_entrypoint_and_cmd
+from iarnet.analysis.dockerfiles.instructions import needs_shell
+from iarnet.analysis.ecosystems.server_commands import bind_server_command, expand_scripts, parse_server_command
 from iarnet.models.source_rewrite import SourceRewrite
 
 _LOOPBACK = "The server listens on localhost only, which is unreachable from outside its container"
@@ -19,6 +24,7 @@ _RULES = (
 def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
     """Rewrite the bind address to `0.0.0.0`, or the allowed hosts to `*`. The rewrite replaces the warning."""
     for draft in app.drafts:
+        _bind_development_server(files, draft)
         for warning in [each for each in draft.warnings if each.code in ("loopback", "allowed-hosts") and each.line]:
             file, line = warning.file or "", warning.line or 1
             text = "".join((files.text(file) or "").split("\n")[line - 1 : line])
@@ -32,6 +38,31 @@ def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
                 rewrites[:1]
             ):
                 draft.warnings.remove(warning)
+
+
+def _bind_development_server(files: RepoFiles, draft: ComponentDraft) -> None:
+    """Pass the address and the port to a server such as `vite`, which takes them only as arguments."""
+    build, port = draft.build, draft.facts.get("listen_port") or draft.port
+    if not (build and port):
+        return
+    root = draft.profile.root if draft.profile else draft.root or "."
+    head, _, generated = draft.generated_dockerfile.rpartition("\nCMD ")
+    cmd = read_entrypoint_and_cmd(files, build.dockerfile, build.target)[1] if build.dockerfile else ""
+    is_generated = bool(head) and not build.is_custom and "command" not in draft.facts
+    argv = json.loads(generated) if is_generated else draft.facts.get("command", ())
+    if not (argv or "entrypoint" in draft.facts) and parse_server_command(expand_scripts(files, root, cmd)).default:
+        argv = ("/bin/sh", "-c", cmd) if needs_shell(cmd) else shlex.split(cmd)
+    is_script = len(argv) == 3 and argv[1] == "-c"
+    command = argv[2] if is_script else shlex.join(argv)
+    expanded = expand_scripts(files, root, command)
+    if (bound := bind_server_command(command, expanded, port)) == command:
+        return
+    argv = (*argv[:2], bound) if is_script else tuple(shlex.split(bound))
+    if is_generated:
+        draft.set_dockerfile(f"{head}\nCMD {json.dumps(argv)}\n")
+    else:
+        draft.facts["command"] = argv
+    draft.note("loopback", f"{draft.name} runs `{bound}`, so that it is reachable from outside its container.")
 
 
 def _is_default_overridden(draft: ComponentDraft, line: str) -> bool:

@@ -40,7 +40,7 @@ def drop_dev_containers(app: AppDraft) -> None:
             _remove(app, draft, "it is an idle development container")
         else:
             del draft.facts["command"]
-            draft.warn(
+            draft.note(
                 "idle-command-replaced",
                 f"{draft.name} is an idle development container. Its project's start command is used instead.",
             )

@@ -116,7 +116,7 @@ def _find_urlconfs(files: RepoFiles, root: str) -> list[str]:
 
 
 def _find_modules(files: RepoFiles, root: str, modules: list[str]) -> list[str]:
-    bases = {root, *(dirname(each) or "." for each in files.find_by_name(("manage.py",), root, 2))}
+    bases = {root, *(dirname(each) or "." for each in files.find_by_name(("manage.py",), root, 4))}
     names = [module.replace(".", "/") + end for module in modules for end in (".py", "/__init__.py")]
     return sorted(filter(files.exists, {join_path(base, name) for base in bases for name in names}))
 

@@ -42,7 +42,7 @@ def build_images_from_source(files: RepoFiles, detect_project: ProjectDetector, 
             )
             draft.facts["build"] = build
         app.declared_by = app.declared_by or draft.evidence[0].detector
-        draft.warn(
+        draft.note(
             "image-in-repository",
             f"{draft.name}: building {image} from {root!r} in this repository instead of pulling it.",
         )
@@ -52,7 +52,7 @@ def _use_published_image(app: AppDraft, draft: ComponentDraft, directory: str) -
     """Fall back to the published image, and still treat the declaration as the whole application."""
     app.declared_by = app.declared_by or draft.evidence[0].detector
     image = draft.facts["image"]
-    draft.warn(
+    draft.note(
         "image-in-repository",
         f"{draft.name}: no way to build {image} from {directory!r} was found. Using the published image.",
     )

@@ -117,6 +117,8 @@ def _candidate_paths(draft: ComponentDraft, match: GrepMatch) -> list[str]:
     )
     extension = "flask-sqlalchemy" in draft.dependencies
     directories = (".", source_dir, *(("instance",) if extension else ()))
+    if "django" in draft.dependencies:  # BASE_DIR is one or two levels above the settings.
+        directories += (dirname(source_dir), dirname(dirname(source_dir)))
     found = dict.fromkeys(normpath(join(directory, match.groups[0])) for directory in directories)
     return [path for path in found if not path.startswith("../..")]
 

@@ -2,17 +2,22 @@
 
 import json
 import posixpath
+import re
 from collections.abc import Iterable
 
 from iarnet.models.component import BuildSpec
 
 
 def create_file_overlay_build(base_image: str, build: BuildSpec) -> BuildSpec:
-    """Return a build that only copies the overlay's files onto `base_image`."""
-    copies = [f"COPY {json.dumps([_escape_glob(source), target])}" for source, target in build.overlay]
-    return BuildSpec(
-        context=".", dockerfile_inline="\n".join([f"FROM {base_image}", *copies, ""]), overlay=build.overlay
-    )
+    """Return a build that only copies the overlay's files onto `base_image`.
+
+    In a generated image, they belong to its user, like the application's other files.
+    """
+    users = [] if build.is_custom else re.findall(r"^USER (\d+)$", build.dockerfile_inline or "", re.MULTILINE)[-1:]
+    copy = f"COPY --chown={users[0]}:{users[0]}" if users else "COPY"
+    copies = [f"{copy} {json.dumps([_escape_glob(source), target])}" for source, target in build.overlay]
+    lines = [f"FROM {base_image}", *(f"USER {user}" for user in users), *copies, ""]
+    return BuildSpec(context=".", dockerfile_inline="\n".join(lines), overlay=build.overlay)
 
 
 def overlay_base_image(build: BuildSpec) -> str:

@@ -3,6 +3,7 @@
 import asyncio
 import http.client
 import io
+import json
 import os
 import tarfile
 import time
@@ -73,7 +74,7 @@ func main() {
 	if port == "" {
 		port = "8124"
 	}
-	page, _ := os.ReadFile("templates/page.html")
+	page, _ := os.ReadFile("layouts/page.html")
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "from go %s", page) })
 	http.ListenAndServe(":"+port, nil)
 }
@@ -121,7 +122,7 @@ public class Clock {
     public static void main(String[] arguments) throws Exception {
         HttpServer server = HttpServer.create(new InetSocketAddress(8126), 0);
         server.createContext("/", exchange -> {
-            byte[] body = "from java".getBytes();
+            byte[] body = java.nio.file.Files.readAllBytes(java.nio.file.Path.of("pages/home.txt"));
             exchange.sendResponseHeaders(200, body.length);
             exchange.getResponseBody().write(body);
             exchange.close();
@@ -224,7 +225,7 @@ CASES = (
         {
             "go.mod": "module example.org/clock\n\ngo 1.21\n",
             "main.go": GO_SERVER,
-            "templates/page.html": "with a page",
+            "layouts/page.html": "with a page",
         },
         "from go with a page",
     ),
@@ -248,7 +249,7 @@ CASES = (
     ),
     Case(
         "java",
-        {"pom.xml": POM, "src/main/java/clock/Clock.java": JAVA},
+        {"pom.xml": POM, "src/main/java/clock/Clock.java": JAVA, "pages/home.txt": "from java"},
         "from java",
         image="maven:3-eclipse-temurin-17",
     ),
@@ -316,6 +317,60 @@ def test_the_second_build_takes_dependencies_from_the_cache(engine: docker.Docke
     copied = next(line for line in log if "COPY --chown" in line)
     assert installed.endswith("(cached)")
     assert not copied.endswith("(cached)")
+
+
+VERSION_SERVER = """
+from importlib.metadata import version
+from starlette.applications import Starlette
+from starlette.responses import PlainTextResponse
+
+app = Starlette()
+app.add_route("/", lambda request: PlainTextResponse(f"websockets {version('websockets')}"))
+"""
+# The current uvicorn[standard], which the image adds, requires a later version of websockets.
+PINS = ("starlette", "websockets==12.0")
+LOCKED_PYPROJECT = PYPROJECT.replace("[]", json.dumps(PINS)).replace("3.9", "3.11")
+
+
+@pytest.mark.parametrize(
+    ("command", "lock", "manifest", "text"),
+    [
+        ("uv lock", "uv.lock", "pyproject.toml", LOCKED_PYPROJECT),
+        ("poetry lock", "poetry.lock", "pyproject.toml", LOCKED_PYPROJECT),
+        ("pdm lock", "pdm.lock", "pyproject.toml", LOCKED_PYPROJECT),
+        ("pipenv lock", "Pipfile.lock", "Pipfile", '[packages]\nstarlette = "*"\nwebsockets = "==12.0"\n'),
+        ("uv pip compile --generate-hashes -o requirements.txt a.in", "requirements.txt", "a.in", "\n".join(PINS)),
+    ],
+    ids=["uv", "poetry", "pdm", "pipenv", "hashes"],
+)
+def test_added_server_keeps_the_locked_versions(
+    engine: docker.DockerClient, command: str, lock: str, manifest: str, text: str
+) -> None:
+    steps = f"FROM python:3.12-slim\nRUN pip install {command.split()[0]}\nWORKDIR /app\nCOPY . .\nRUN {command}\n"
+    with built_image(engine, {manifest: text}, steps) as tag:
+        content = engine.containers.run(tag, ["cat", lock], remove=True).decode()
+    # An import that the lock file lacks must not make pip ask for its hash.
+    files = {manifest: text, lock: content, "main.py": f"{VERSION_SERVER}def fetch():\n    import markdown\n"}
+    assert "websockets 12.0" in request_page(engine, files)
+
+
+@pytest.mark.parametrize(
+    "requirements",
+    ["starlette==0.27.0\nanyio==3.3.4\nidna==3.7\nsniffio==1.3.1\n", "starlette==0.27.0\n"],
+    ids=["frozen with a conflict", "without indirect dependencies"],
+)
+def test_installs_pinned_requirements(engine: docker.DockerClient, requirements: str) -> None:
+    files = {"requirements.txt": f"{requirements}websockets==12.0\n", "main.py": VERSION_SERVER}
+    assert "websockets 12.0" in request_page(engine, files)
+
+
+def request_page(engine: docker.DockerClient, files: Mapping[str, str]) -> str:
+    profile = detect_profile(files)
+    with (
+        built_image(engine, files, profile.generated_dockerfile or "") as tag,
+        running_container(engine, tag, profile) as container,
+    ):
+        return wait_for_response(container, profile.ports[0].port, "/")
 
 
 def detect_profile(files: Mapping[str, str], root: str = ".", start: str | None = None) -> ProjectProfile:

@@ -461,7 +461,7 @@ class _ProjectTranslator:
         if bind_mounts:
             declared.facts["bind_mounts"] = tuple(bind_mounts)
         for code, message, node in mounts.notes:
-            self._warn(code, message, node, "info" if code == "no-effect" else "warning")
+            self._warn(code, message, node, "info" if code in ("no-effect", "mount-became-volume") else "warning")
         if mounts.kernel_paths:
             _rewrite_kernel_paths(declared, mounts)
         return mounts

@@ -1,7 +1,6 @@
 """Detector for Go modules with one or more main packages: net/http, Gin, Echo, Fiber, chi, gRPC and others."""
 
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from posixpath import basename, dirname, normpath
 
@@ -13,7 +12,7 @@ from iarnet.analysis.ecosystems.config_file_ports import find_listener_in_config
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.entry_ranking import EntryPoint, Signal, is_auxiliary_file, select_entry_point
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.go.embedded_frontend import EmbeddedFrontend, find_embedded_frontend
+from iarnet.analysis.ecosystems.go.embedded_frontend import find_embedded_frontend
 from iarnet.analysis.ecosystems.go.serve_subcommand import find_serve_subcommand
 from iarnet.analysis.ecosystems.go.source_scanner import (
     GoModule,
@@ -76,10 +75,6 @@ _CGO_PACKAGES = ("github.com/mattn/go-sqlite3", "gorm.io/driver/sqlite", "github
 _WORKSPACE_USE = re.compile(
     r"^(?:use)?[ \t]{0,20}(\.{1,2}(?:/[\w./-]{0,200})?)[ \t]{0,20}(?://[^\n]{0,200})?$", re.MULTILINE
 )
-_ASSET_DIRS = (
-    "templates", "template", "static", "public", "web", "views", "assets", "migrations", "config", "configs", "conf",
-    "html", "ui", "db", "locales", "i18n", "data", "certs", "www", "dist",
-)  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -230,6 +225,10 @@ def _service_profile(
     files: RepoFiles, module: GoModule, root: str, main: _MainPackage, evidence: EvidenceCollector
 ) -> ProjectProfile:
     directories = module.reachable_packages(main.directory)
+    if any(not path.endswith(".go") for path in files.paths(join_path(module.root, main.binary))):
+        # A directory of the same name stays in the image.
+        start = main.start.replace(f"./{main.binary}", f"./bin/{main.binary}")
+        main = replace(main, start=start, binary=f"bin/{main.binary}")
     facts = _cached_facts(files, module, main.directory)
     framework, default_port = _detect_framework(module, directories)
     if config_listener := find_listener_in_config_files(files, module.root, opens_port=bool(facts.listeners)):
@@ -250,7 +249,11 @@ def _service_profile(
     context = workspace or _build_context(module)
     frontend = find_embedded_frontend(files, module, directories)
     build = _build_options(files, module, main, context, port, env_values, workspace is not None)
-    build = _with_frontend(build, frontend, context)
+    if frontend and frontend.build:
+        source, target = (
+            path.removeprefix(join_path(context, "")) for path in (frontend.source_dir, frontend.target)
+        )
+        build = replace(build, frontend=(replace(frontend.build, source_dir=source), target))
     return ProjectProfile(
         root=root,
         language="go",
@@ -272,21 +275,6 @@ def _service_profile(
         evidence=tuple(evidence.entries),
         warnings=tuple(evidence.warnings),
     )
-
-
-def _with_frontend(build: GoBuild, frontend: EmbeddedFrontend | None, context: str) -> GoBuild:
-    """Add the embedded front end to the build, and drop its sources from the runtime assets."""
-    if frontend is None:
-        return build
-    prefix = join_path(context, "")
-    source_dir = frontend.source_dir.removeprefix(prefix)
-    assets = tuple(name for name in build.assets if join_path(build.directory, name) != source_dir)
-    frontend_build = (
-        (replace(frontend.build, source_dir=source_dir), frontend.target.removeprefix(prefix))
-        if frontend.build
-        else None
-    )
-    return replace(build, assets=assets, frontend=frontend_build)
 
 
 def _detect_framework(module: GoModule, directories: list[str]) -> tuple[str | None, int]:
@@ -388,8 +376,6 @@ def _build_options(
     sources = module.packages[main.directory] if files.exists(main.directory) else (main.directory,)
     package = tuple("." if p == module.root else "./" + p.removeprefix(join_path(module.root, "")) for p in sources)
     data = find_sqlite_directories(module, module.reachable_packages(main.directory))
-    assets = tuple(name for name in _ASSET_DIRS if _has_assets(files, join_path(module.root, name)))
-    assets += tuple(_referenced_config_files(files, module, module.reachable_packages(main.directory)))
     return GoBuild(
         version=_image_tag(module.version),
         package=package,
@@ -404,7 +390,6 @@ def _build_options(
             for name in module.dependencies | module.import_paths(module.reachable_packages(main.directory))
         ),
         replaces=module.replace_depth > 0 or in_workspace,
-        assets=assets,
         port=port,
         env=tuple(env_values.items()),
         data_dirs=tuple(
@@ -414,23 +399,6 @@ def _build_options(
 
 
 _EXISTING_DIRS = {"/", "/app", "/tmp", "/dev/shm"}
-
-
-def _has_assets(files: RepoFiles, directory: str) -> bool:
-    return any(not path.endswith(".go") for path in files.paths(directory, 4))
-
-
-_CONFIG_SUFFIXES = (".env", ".yaml", ".yml", ".toml", ".json", ".ini", ".conf")
-
-
-def _referenced_config_files(files: RepoFiles, module: GoModule, directories: list[str]) -> Iterator[str]:
-    """Yield the config files in the module root that the code refers to, by file name or by Viper config name."""
-    texts = [text for directory in directories for text in module.packages[directory].values()]
-    for name in map(basename, files.paths(module.root, 1)):
-        stem, dot, suffix = name.rpartition(".")
-        reference = re.compile(rf"\"(?:\./)?{re.escape(name)}\"|SetConfigName\(\"{re.escape(stem)}\"")
-        if stem and dot + suffix in _CONFIG_SUFFIXES and any(reference.search(text) for text in texts):
-            yield name
 
 
 def _image_tag(requested: str) -> str:

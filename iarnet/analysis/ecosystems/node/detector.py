@@ -93,7 +93,7 @@ class NodeDetector:
         if not (member or project.manifests or files.find_by_name(("package.json",))):
             project.inferred_packages = find_imported_packages(files, root, None)
         if names := ", ".join(sorted(project.inferred_packages)):
-            evidence.warn(
+            evidence.note(
                 "no-manifest", f"No package.json found. Unpinned packages are inferred from imports: {names}."
             )
         fastify = bool(framework and framework.name == "fastify")
@@ -315,7 +315,7 @@ def _record_evidence(
     elif port:
         evidence.add("ports", port, process.file, process.line, 0.6)
     if process.serving.warning:
-        evidence.warn("adapter", process.serving.warning, project.manifest_path)
+        evidence.note("adapter", process.serving.warning, project.manifest_path)
     if port and listener and process.serving.output is None:
         warn_about_loopback(listener, files.text(listener.file) or "", evidence)
 

@@ -103,9 +103,9 @@ def _find_started_file(files: RepoFiles, root: str, command: str) -> str | None:
 
 def process_from_command(project: NodeProject, start: str) -> NodeProcess:
     """Return the process for a declared start command, resolving scripts such as `npm start`."""
-    found = re.fullmatch(r"(?:npm|pnpm|yarn|bun)\s+(?:run\s+)?([\w:.-]+)", start.strip())
+    found = re.fullmatch(r"(?:npm|pnpm|yarn|bun)\s+(?:run\s+)?([\w:.-]+)(?: --(?= ))?( -[^&;|]*)?", start.strip())
     script = found[1] if found and found[1] in project.scripts else None
-    run = resolve_package_script(project, script) if script else start
+    run = resolve_package_script(project, script) + (found[2] or "") if found and script else start
     missing = {"tsx"}.intersection(split_command(run)[:1]) - project.all_dependencies
     return NodeProcess(start, run, project.manifest_path, script=script, extra_packages=tuple(missing))
 
@@ -171,7 +171,9 @@ def _is_runnable_root(files: RepoFiles, project: NodeProject) -> bool:
     entry = get_nested_string(project.package, "main") or get_nested_string(project.package, "module")
     if not (project.package.get("private") and entry and files.exists(join_path(project.root, normpath(entry)))):
         return False
-    members = [path for path in files.find_by_name(("package.json",), project.root, 4) if "/" in path][:80]
+    members = [
+        path for path in files.find_by_name(("package.json",), project.root, 4) if path != project.manifest_path
+    ][:80]
     return not any(re.search(r"\"(?:start|dev|serve)\"\s{0,9}:", files.text(path) or "") for path in members)
 
 

@@ -30,6 +30,7 @@ _LOCK_FILES = (
     ("bun", "bun.lock"),
     ("bun", "bun.lockb"),
     ("yarn", "yarn.lock"),
+    ("npm", "npm-shrinkwrap.json"),
     ("npm", "package-lock.json"),
     ("npm", "npm-shrinkwrap.json"),
 )

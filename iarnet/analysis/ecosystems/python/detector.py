@@ -150,7 +150,9 @@ def _is_python_command(start: str) -> bool:
 def _scan_project(files: RepoFiles, root: str, start: str) -> _ProjectScan:
     evidence = EvidenceCollector()
     project = read_python_project(files, root, evidence)
-    paths = list_source_files(files, root, (".py",), MANIFESTS)
+    # A directory with only `manage.py` has its packages from the project around it.
+    is_outer = "django" in project.dependencies and not files.exists(join_path(root, "manage.py"))
+    paths = list_source_files(files, root, (".py",), {*MANIFESTS} - {"manage.py"} if is_outer else MANIFESTS)
     modules, facts_by_path = files.memoize(f"python {root}", lambda: _parse_modules(files, paths, set(ENTRY_FILES)))
     command_files = {f"{name}.py" for name in re.findall(r"(\w+)(?:\.py\b|:\w+|\s|$)", start)}
     if {path for path in paths if basename(path) in command_files} - {module.path for module in modules}:
@@ -269,7 +271,7 @@ def _infer_dependencies(files: RepoFiles, scan: _ProjectScan) -> None:
             "No requirements file found. Unpinned packages are inferred from imports: "
             f"{', '.join(scan.project.inline_requirements)}."
         )
-        scan.evidence.warn("no-manifest", message, scan.root if scan.root != "." else None)
+        scan.evidence.note("no-manifest", message, scan.root if scan.root != "." else None)
 
 
 def _library_profile(scan: _ProjectScan) -> ProjectProfile:
@@ -339,7 +341,7 @@ def _warn_about_syntax_errors(modules: list[PythonModule], evidence: EvidenceCol
     version = ".".join(map(str, sys.version_info[:2]))
     for module in modules:
         if error := module.syntax_error:
-            evidence.warn(
+            evidence.note(
                 "syntax", f"Python {version} can't parse this file: {error.msg}.", module.path, error.lineno
             )
 
@@ -483,6 +485,7 @@ def _build_options(
         version=project.version,
         start=strip_package_manager_run(add_startup_steps(files, root, process, scan.modules, project.dependencies)),
         manager=project.manager,
+        locked=project.is_locked,
         manifests=tuple(project.install_files),
         requirements=project.requirements,
         packages=tuple(project.inline_requirements),

@@ -20,7 +20,7 @@ from iarnet.analysis.ecosystems.entry_ranking import (
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import find_line_number, join_path
 from iarnet.analysis.ecosystems.python.import_graph import find_direct_imports
-from iarnet.analysis.ecosystems.python.module_names import resolve_module_name, strip_root_prefix
+from iarnet.analysis.ecosystems.python.module_names import find_manage_script, resolve_module_name, strip_root_prefix
 from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule, get_string_literal
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers
@@ -154,7 +154,7 @@ def _path_suffixes(path: str) -> list[str]:
 def _django_process(
     files: RepoFiles, root: str, modules: list[PythonModule], dependencies: set[str], port_for: PortResolver
 ) -> PythonProcess | None:
-    path = next(iter(files.find_by_name(("manage.py",), root, 2)), None)
+    path = find_manage_script(files, root)
     if path is None or ("django" not in dependencies and "DJANGO_SETTINGS_MODULE" not in (files.text(path) or "")):
         return None
     directory, text = dirname(path), files.text(path)
@@ -200,11 +200,12 @@ def find_django_settings_module(files: RepoFiles, root: str, start: str) -> str 
 
     The value comes from `manage.py`, else from the settings next to `wsgi.py`, preferring those for production.
     """
+    script = find_manage_script(files, root) or join_path(root, "manage.py")
+    root = dirname(script) or "."
     entries = [files.text(path) or "" for path in files.find_by_name(("wsgi.py", "asgi.py"), root, 3)]
     skips_entries = _CHANNELS_SERVER in start or ("uvicorn " in start and "sgi:" not in start)
     if not skips_entries and any("DJANGO_SETTINGS_MODULE" in text for text in entries):
         return None
-    script = next(iter(files.find_by_name(("manage.py",), root, 2)), "manage.py")
     routers = [text for text in entries if "ProtocolTypeRouter" in text]
     if found := _DJANGO_SETTINGS.search("".join([*routers, files.text(script) or ""])):
         return found[1]
@@ -286,7 +287,7 @@ def find_migration_command(files: RepoFiles, root: str, process: PythonProcess, 
     if process.framework != "django":
         return migration_commands.python_migration_command(files, root, dependencies, process.start)
     # No directory is given: a Dockerfile may copy a directory such as `src` to its working directory.
-    return "python manage.py migrate --noinput" if files.find_by_name(("manage.py",), root, 2) else ""
+    return "python manage.py migrate --noinput" if find_manage_script(files, root) else ""
 
 
 def _wsgi_package(files: RepoFiles, directory: str) -> str:

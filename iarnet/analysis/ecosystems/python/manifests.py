@@ -48,6 +48,7 @@ _SCM_VERSION_VARIABLES = {
 }  # fmt: skip
 """Build tools that derive the version from Git tags, with the variable that sets it without a Git history."""
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+_PINNED = re.compile(r"\s*[\w.-]+\s*(?:===?[^*,]*$|@ )")
 _EGG = re.compile(r"[#&]egg=([A-Za-z0-9._-]+)")
 
 
@@ -66,6 +67,7 @@ class PythonProject:
         has_manifest: Any manifest exists.
         install_files: The files that installing needs.
         vcs: A dependency is installed from Git.
+        hashed: The requirements file has hashes, so it must list every package.
         scm_version_vars: The variables that replace a version derived from Git tags.
         context: The root of the uv workspace, in which the project has the name `member`; or the directory that
             also holds `local_packages`.
@@ -85,10 +87,20 @@ class PythonProject:
     has_manifest: bool = False
     install_files: list[str] = field(default_factory=list)
     vcs: bool = False
+    hashed: bool = False
     scm_version_vars: tuple[str, ...] = ()
     context: str | None = None
     member: str | None = None
     local_packages: tuple[str, ...] = ()
+
+    @property
+    def is_locked(self) -> bool:
+        """Whether a lock file, or a requirements file like those of `pip freeze` and pip-compile, sets every version.
+
+        Without hashes, an extra needs the resolver, because `pip check` does not notice its missing packages.
+        """
+        lines = self.requirement_lines
+        return bool(self.lock or self.member or self.hashed or (lines and all(map(_PINNED.match, lines))))
 
 
 def read_python_project(files: RepoFiles, root: str, evidence: EvidenceCollector) -> PythonProject:
@@ -164,6 +176,7 @@ def _read_requirements_file(
         evidence.warn("missing-file", f"The included requirements file {name} does not exist.", join_path(root, name))
         return
     project.install_files.append(name)
+    project.hashed = project.hashed or "--hash=" in text
     for number, line in enumerate(text.splitlines()[:_MAX_LINES], start=1):
         if len(line) > _MAX_LINE_CHARS:
             continue
@@ -218,6 +231,7 @@ def _read_pyproject(document: dict[str, Any], project: PythonProject) -> None:
 def _read_pipfile(document: dict[str, Any], project: PythonProject) -> None:
     for name, constraint in get_nested_mapping(document, "packages").items():
         project.dependencies.add(canonicalize_name(name))
+        project.vcs = project.vcs or bool(get_nested_string(constraint, "git"))
         version = constraint if isinstance(constraint, str) else get_nested_string(constraint, "version") or "*"
         project.inline_requirements.append(name + ("" if version == "*" else version))
 

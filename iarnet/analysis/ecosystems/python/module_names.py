@@ -1,8 +1,12 @@
 """Mapping of a Python file to its import root and dotted module name."""
 
+from posixpath import basename, dirname
+
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.directory_roles import find_manifests, rank_auxiliary_dir
 from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.ecosystems.python.module_parser import PythonModule
+from iarnet.analysis.repo_files import sort_by_depth
 
 
 def resolve_module_name(root: str, files: RepoFiles, module: PythonModule) -> tuple[str, str]:
@@ -41,6 +45,18 @@ def _count_unresolved(files: RepoFiles, root: str, directory: str, directories: 
 def _contains_module(files: RepoFiles, root: str, directory: str, top: str) -> bool:
     path = join_path(root, f"{directory}/{top}" if directory else top)
     return files.exists(f"{path}.py") or files.exists(f"{path}/__init__.py") or bool(files.paths(path, 1))
+
+
+def find_manage_script(files: RepoFiles, root: str) -> str | None:
+    """Return the path of the Django project's `manage.py`. Its packages may be listed some levels above it."""
+    projects = {dirname(path) for path in find_manifests(files, root, 4) if basename(path) in _PACKAGE_LISTS}
+    nested = tuple(f"{directory}/" for directory in projects - {root, ""})
+    paths = files.find_by_name(("manage.py",), root, 4 if len(nested) < len(projects) else 2)
+    own = (path for path in paths if rank_auxiliary_dir(dirname(strip_root_prefix(root, path))) < 2)
+    return next((path for path in sort_by_depth([*own]) if not path.startswith(nested)), None)
+
+
+_PACKAGE_LISTS = ("pyproject.toml", "requirements.txt", "Pipfile", "setup.py")
 
 
 def strip_root_prefix(root: str, path: str) -> str:

@@ -227,25 +227,16 @@ def test_dockerfile_handles_cgo_vendoring_and_replace_directives() -> None:
     assert "COPY . /src" in (profile.generated_dockerfile or "")
 
 
-def test_copies_asset_directories() -> None:
-    dockerfile = (
-        detect(
-            DETECTOR, module("", **{"templates/a.html": "x", "config/config.go": "package config\n"})
-        ).generated_dockerfile
-        or ""
-    )
-    assert '["templates", "templates"]' in dockerfile
-    assert '["config", "config"]' not in dockerfile
+def test_binary_does_not_replace_a_directory_of_its_name() -> None:
+    profile = detect(DETECTOR, module("", **{"shop/page.html": "x"}))
+    assert profile.start_command == "./bin/shop"
+    assert '"/app/bin/shop"]' in (profile.generated_dockerfile or "")
 
 
-def test_copies_config_files_referenced_in_code() -> None:
-    body = 'viper.SetConfigName("app")\n\tos.Open("./limits.json")'
-    more = {"app.env": "PORT=8000\n", "limits.json": "{}", "other.yaml": "a: 1\n"}
+def test_reads_variables_from_the_tags_of_viper_settings() -> None:
+    body, more = 'viper.SetConfigName("app")', {"app.env": "PORT=8000\n"}
     tags = 'package main\n\ntype C struct {\n\tHost string `mapstructure:"SHOP_HOST"`\n}\n'
     profile = detect(DETECTOR, module(body, "os", **more, **{"config.go": tags}))
-    assert '["app.env", "app.env"]' in (profile.generated_dockerfile or "").replace("/src/", "").replace("/app/", "")
-    assert '"limits.json"' in (profile.generated_dockerfile or "")
-    assert "other.yaml" not in (profile.generated_dockerfile or "")
     assert optional_env(profile) == {"SHOP_HOST"}
 
 

@@ -1,4 +1,4 @@
-import json
+import re
 
 import pytest
 
@@ -481,7 +481,7 @@ def test_dockerfile_installs_the_server_package() -> None:
     [
         ({"pyproject.toml": "[project]\n", "uv.lock": ""}, '"uv", "sync", "--frozen"'),
         ({"pyproject.toml": "[tool.poetry]\n", "poetry.lock": ""}, '"poetry", "install", "--only", "main"'),
-        ({"pyproject.toml": "[project]\n", "pdm.lock": ""}, '"pdm", "export", "--prod"'),
+        ({"pyproject.toml": "[project]\n", "pdm.lock": ""}, "pdm export --prod"),
         ({"Pipfile": "[packages]\n", "Pipfile.lock": "{}"}, "pipenv requirements --hash"),
         ({"requirements.txt": "x\n"}, '"pip", "install", "--requirement", "requirements.txt"'),
         ({"pyproject.toml": "[project]\ndependencies = ['x>1']\n"}, '"pip", "install", "x>1"'),
@@ -571,7 +571,7 @@ def test_streamlit_starts_the_file_named_in_the_readme() -> None:
     ],
 )
 def test_python_version_has_wheels_for_pinned_packages(lines: str, version: str) -> None:
-    text = detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": lines}).generated_dockerfile or ""
+    text = detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": f"{lines}six\n"}).generated_dockerfile or ""
     assert text.startswith(f"FROM python:{version}-slim AS build\n")
     pinned = (
         detect(
@@ -621,7 +621,7 @@ def test_gradio_ui_is_a_separate_process_unless_mounted() -> None:
 )
 def test_caps_dependencies_of_old_pinned_packages(lines: str, added: list[str]) -> None:
     text = detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": lines}).generated_dockerfile or ""
-    assert json.dumps(["pip", "install", "--requirement", "requirements.txt", *added]) in text
+    assert re.findall(r"[\w-]+<[\d.]+", next(line for line in text.split("\n")[::-1] if "pip" in line)) == added
 
 
 def test_bot_that_polls_in_an_imported_module_is_a_worker() -> None:

@@ -203,4 +203,4 @@ def test_installs_undeclared_imports() -> None:
     files = {"requirements.txt": "flask==3.0.3\n", "app.py": code, "shop.py": "import requests\nimport unheard_of\n"}
     [api] = analyze(InMemorySourceTree({**files, "dotenv/__init__.py": ""})).components
     dockerfile = (api.build and api.build.dockerfile_inline) or ""
-    assert '"--requirement", "requirements.txt", "flask-migrate", "requests"]' in dockerfile
+    assert "--constraint /tmp/locked.txt gunicorn flask-migrate requests\n" in dockerfile

@@ -10,6 +10,7 @@ from iarnet.analysis.overrides import apply_overrides
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import Component
+from iarnet.models.variables import get_analysis_variables
 
 Files = dict[str, str]
 DOTNET = {
@@ -254,3 +255,46 @@ def test_unknown_server_gets_an_address(files: Files, port: int, env: Files, sta
 def test_client_is_not_taken_for_a_server(files: Files) -> None:
     (component,) = analyze_files(files).components
     assert (component.kind in ("worker", "job"), component.ports) == (True, ())
+
+
+DJANGO = {"requirements.txt": "django\n", "manage.py": "# DJANGO_SETTINGS_MODULE\n"}
+VITE = package("vite", dev="vite", build="vite build") | {"index.html": ""}
+RAILS = {"Gemfile": "gem 'rails'\n", "config.ru": "", "config/application.rb": "", "bin/rails": ""}
+
+
+@pytest.mark.parametrize("source", ["Dockerfile", "Procfile", "Compose", "override"])
+@pytest.mark.parametrize(
+    ("files", "command", "port", "address"),
+    [
+        (DJANGO, "python manage.py runserver", 8000, "runserver 0.0.0.0:8000"),
+        (DJANGO, "python manage.py runserver 9000", 9000, "runserver 0.0.0.0:9000"),
+        (DJANGO, "./manage.py runserver 127.0.0.1:9000", 9000, "runserver 0.0.0.0:9000"),
+        (FLASK, "flask run", 5000, "FLASK_RUN_HOST=0.0.0.0"),
+        (FLASK, "flask --app app --debug run -p 5050", 5050, "FLASK_RUN_HOST=0.0.0.0"),
+        (FLASK, "flask run --host localhost", 5000, "--host 0.0.0.0"),
+        (VITE, "npx vite", 5173, "vite --host 0.0.0.0 --port 5173"),
+        (VITE, "npm run dev", 5173, "--host 0.0.0.0 --port 5173"),
+        (VITE, "npm run dev -- --port 4000", 4000, "--port 4000 --host 0.0.0.0"),
+        (package("next", dev="next dev -p 3100", build="next build"), "npm run dev", 3100, " dev"),
+        (RAILS, "bundle exec rails s", 3000, "BINDING=0.0.0.0"),
+        (RAILS, "bin/rails server -p 4000", 4000, "BINDING=0.0.0.0"),
+    ],
+)
+def test_port_and_address_follow_a_development_server(
+    source: str, files: Files, command: str, port: int, address: str
+) -> None:
+    declarations = {
+        "Dockerfile": dockerfile(f"CMD {command}"),
+        "Procfile": {"Procfile": f"web: {command}\n"},
+        "Compose": dockerfile() | compose(f"command: '{command}'"),
+    }
+    tree = InMemorySourceTree(files | declarations.get(source, {}))
+    values = {f"{analyze(tree).components[0].name}.command": command} if source == "override" else {}
+    overrides = AppOverrides(values=values)
+    component = apply_overrides(analyze(tree, variables=get_analysis_variables(overrides)), overrides).components[0]
+    generated = (component.build and component.build.dockerfile_inline) or ""
+    argv = component.command or (json.loads(generated.rpartition("\nCMD ")[2]) if generated else [command])
+    assert component.port
+    assert component.port.port == port
+    assert address in " ".join([*argv, *(f"{v.name}={v.value}" for v in component.env)]).replace('"', "")
+    assert "nginx" not in generated
