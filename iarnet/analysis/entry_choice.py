@@ -14,7 +14,7 @@ from iarnet.analysis.ecosystems.entry_ranking import (
     is_auxiliary_file,
     rank_entry_path,
 )
-from iarnet.analysis.ecosystems.manifests import join_path
+from iarnet.analysis.ecosystems.manifests import join_path, strip_root_prefix
 from iarnet.analysis.ecosystems.server_commands import expand_scripts, parse_server_command
 from iarnet.analysis.port_resolution import SCRIPT_FACT
 from iarnet.analysis.project_discovery import ProjectDetector
@@ -79,7 +79,7 @@ def _list_scripts(files: RepoFiles) -> dict[str, tuple[str, str]]:
     for path in sorted(paths, key=lambda p: (is_auxiliary_file(".", p), rank_entry_path(p)))[:MAX_LISTED_CANDIDATES]:
         root = find_project_root(files, dirname(path) or ".") or dirname(path) or "."
         prefix = "bundle exec " if path.endswith(".rb") and files.exists(join_path(root, "Gemfile")) else ""
-        argv = (_INTERPRETERS["." + path.rpartition(".")[2]], path.removeprefix(join_path(root, "")))
+        argv = (_INTERPRETERS["." + path.rpartition(".")[2]], strip_root_prefix(root, path))
         scripts[path] = root, prefix + shlex.join(argv)
     return scripts
 

@@ -199,9 +199,6 @@ def _fill_unset_credentials(draft: ComponentDraft, service: BackingService) -> N
             draft.set_default_env(name, "app")
 
 
-_MYSQL_ROOT = ("ROOT_PASSWORD", "ALLOW_EMPTY_PASSWORD", "ALLOW_EMPTY_ROOT_PASSWORD", "RANDOM_ROOT_PASSWORD")
-
-
 def _fill_mysql_credentials(draft: ComponentDraft) -> None:
     prefix = "MARIADB" if any(name.startswith("MARIADB_") for name in draft.env) else "MYSQL"
     if draft.env_value(f"{prefix}_USER") == "root":  # The image already has root and refuses to create it.

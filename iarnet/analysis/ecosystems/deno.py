@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import replace
-from posixpath import dirname
 from typing import Any
 
 from iarnet.analysis.base import ProjectProfile, RepoFiles
@@ -13,6 +12,7 @@ from iarnet.analysis.ecosystems.manifests import (
     get_nested_mapping,
     join_path,
     list_file_names,
+    list_parents,
     read_json,
 )
 from iarnet.analysis.ecosystems.profile_builder import DetectedService, FrameworkSpec, build_project_profile
@@ -94,12 +94,7 @@ class DenoDetector:
 
 def _has_parent_project(files: RepoFiles, root: str) -> bool:
     """Return whether a parent directory is a Deno project, so that this one only holds its code."""
-    parent = root
-    while parent not in ("", "."):
-        parent = dirname(parent) or "."
-        if any(files.exists(join_path(parent, name)) for name in _CONFIG_FILES):
-            return True
-    return False
+    return any(files.exists(join_path(parent, name)) for parent in list_parents(root) for name in _CONFIG_FILES)
 
 
 def _default_start_command(files: RepoFiles, root: str, config: str | None, entry: str | None) -> str | None:

@@ -9,7 +9,7 @@ from posixpath import basename, dirname
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.directory_roles import has_manifest, is_auxiliary_dir
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import join_path
+from iarnet.analysis.ecosystems.manifests import list_parents, strip_root_prefix
 from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 from iarnet.analysis.ecosystems.shell_script import START_SCRIPTS
 
@@ -105,7 +105,7 @@ def is_auxiliary_file(root: str, path: str) -> bool:
 
     The directories below `src/main` do not count, because they are JVM package names such as `com/example`.
     """
-    directory = dirname(path.removeprefix(join_path(root, "")).partition("src/main/")[0])
+    directory = dirname(strip_root_prefix(root, path).partition("src/main/")[0])
     return is_auxiliary_dir(directory) or _TOOL_NAME.search(_get_stem(path)) is not None
 
 
@@ -135,11 +135,7 @@ def find_loose_server(files: RepoFiles, root: str, suffixes: tuple[str, ...], pa
 
 def find_project_root(files: RepoFiles, directory: str) -> str | None:
     """Return the nearest directory with a manifest, starting at `directory` and going up, or None."""
-    while not has_manifest(files, directory):
-        if directory == ".":
-            return None
-        directory = dirname(directory) or "."
-    return directory
+    return next((each for each in (directory, *list_parents(directory)) if has_manifest(files, each)), None)
 
 
 def _get_stem(path: str) -> str:

@@ -38,6 +38,17 @@ def join_path(root: str, name: str) -> str:
     return name if root in ("", ".") else f"{root}/{name}"
 
 
+def strip_root_prefix(root: str, path: str) -> str:
+    """Return a repository path in the directory `root` relative to it, which is `.` for the directory itself."""
+    return "." if path == root else path.removeprefix(join_path(root, ""))
+
+
+def list_parents(path: str) -> list[str]:
+    """Return the directories above a repository path, from the nearest to `.`. The root itself has none."""
+    parts = [] if path in ("", ".") else path.split("/")
+    return ["/".join(parts[:count]) or "." for count in reversed(range(len(parts)))]
+
+
 def list_file_names(files: RepoFiles, root: str) -> frozenset[str]:
     """Return the names of the files directly in `root`."""
     return frozenset(basename(path) for path in files.paths(root, 1))

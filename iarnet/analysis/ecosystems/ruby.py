@@ -25,6 +25,7 @@ from iarnet.analysis.ecosystems.manifests import (
     join_path,
     line_number_at,
     list_file_names,
+    strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.profile_builder import (
     DetectedService,
@@ -105,7 +106,7 @@ class RubyDetector:
             entry = None if start else select_entry_point(candidates, evidence)
             restrict_listeners(code.facts, candidates, entry.path if entry else script or "")
             sidekiq = ("bundle exec sidekiq", "Gemfile") if framework is FRAMEWORKS[-1] else None
-            default_start = (entry.command, entry.path.removeprefix(join_path(root, ""))) if entry else sidekiq
+            default_start = (entry.command, strip_root_prefix(root, entry.path)) if entry else sidekiq
         if default_start is None and start is None:
             return build_library_profile(root, "ruby", dependencies, evidence) if bundled else None
         command, file = (start, manifest) if start else default_start or ("", manifest)
@@ -159,7 +160,7 @@ def _list_entry_points(
     """Return a candidate for each source file. A Sinatra class that nothing runs is started from the command line."""
     candidates = []
     for path, text in code.texts.items():
-        name, serves = path.removeprefix(join_path(root, "")), _SERVER.search(text)
+        name, serves = strip_root_prefix(root, path), _SERVER.search(text)
         command = f"ruby {shlex.quote(name)}" + (" -o 0.0.0.0 -p ${PORT:-4567}" if framework is FRAMEWORKS[2] else "")
         if app_class := None if serves else _SINATRA_CLASS.search(text):
             command = shlex.join(("ruby", "-r", f"./{name}", "-e", f"{app_class[1]}.run!"))

@@ -18,7 +18,9 @@ from iarnet.analysis.ecosystems.manifests import (
     join_path,
     line_number_at,
     list_file_names,
+    list_parents,
     read_toml,
+    strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.profile_builder import (
     DetectedService,
@@ -228,9 +230,7 @@ def _start_command(start: str | None, binary: _Binary) -> str:
 
 def _workspace_root(files: RepoFiles, root: str) -> str:
     """Return the directory with the lock file: the nearest parent that declares a workspace, else `root`."""
-    directory = root
-    while directory not in ("", "."):
-        directory = dirname(directory) or "."
+    for directory in list_parents(root):
         if "[workspace" in (files.text(join_path(directory, "Cargo.toml")) or ""):
             return directory
     return root
@@ -248,9 +248,7 @@ def _rust_version(files: RepoFiles, root: str, evidence: EvidenceCollector) -> s
 
 def _runtime_files(files: RepoFiles, root: str) -> tuple[str, ...]:
     """Return the files and directories that the server reads at run time."""
-    file_names = {
-        path.removeprefix(join_path(root, "")).split("/")[0] for path in files.paths(root, 3) if "/" in path
-    }
+    file_names = {strip_root_prefix(root, path).split("/")[0] for path in files.paths(root, 3) if "/" in path}
     directories = ("static", "templates", "public", "assets", "migrations", "config", "views")
     config_files = [name for name in ("Rocket.toml",) if name in list_file_names(files, root)]
     return tuple([name for name in directories if name in file_names] + config_files)

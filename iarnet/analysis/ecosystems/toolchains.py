@@ -7,7 +7,7 @@ from dataclasses import replace
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, list_file_names
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, list_file_names, strip_root_prefix
 from iarnet.analysis.ecosystems.profile_builder import DetectedService, build_project_profile
 from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
 from iarnet.analysis.ecosystems.tool_versions import find_pinned_tool_version
@@ -71,7 +71,7 @@ def _toolchain_profile(
     values = {
         "name": name.rpartition("/")[2],
         "file": manifest.rpartition("/")[2].rpartition(".")[0],
-        "path": manifest.removeprefix(join_path(root, "")),
+        "path": strip_root_prefix(root, manifest),
     }
     code = scan_sources(
         files, root, SourceScanPatterns(toolchain.suffixes, _GETENV, _LISTEN, long_running=_LONG_RUNNING), ()

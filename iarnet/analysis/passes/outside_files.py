@@ -7,7 +7,7 @@ from posixpath import dirname, join, normpath, relpath
 from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
 from iarnet.analysis.directory_roles import find_manifests, rank_auxiliary_dir
-from iarnet.analysis.ecosystems.manifests import join_path
+from iarnet.analysis.ecosystems.manifests import join_path, list_parents, strip_root_prefix
 
 _SUFFIXES = (".py", ".js", ".mjs", ".cjs", ".ts", ".go", ".java", ".kt", ".rb", ".php", ".rs", ".yml", ".yaml",
              ".properties")  # fmt: skip
@@ -55,8 +55,8 @@ def add_outside_files(files: RepoFiles, app: AppDraft) -> None:
 
 def _find_references(files: RepoFiles, root: str) -> Iterator[tuple[str, str, bool, GrepMatch]]:
     """Yield a parent directory, a path in it, whether the code reaches it with `..`, and the line that does."""
-    bases = ["/".join(root.split("/")[:depth]) or "." for depth in range(root.count("/"), -1, -1)]
-    entries = (path.removeprefix(join_path(base, "")) for base in bases for path in files.paths(base, 3))
+    bases = list_parents(root)
+    entries = (strip_root_prefix(base, path) for base in bases for path in files.paths(base, 3))
     names = tuple(dict.fromkeys(entry.partition("/")[0] for entry in entries if entry[0] != "."))[:_MAX_NAMES]
     for match in files.grep("^", root, _SUFFIXES, literals=names):
         if rank_auxiliary_dir(relpath(match.path, root)) == 2 or match.text.lstrip().startswith(("#", "//", "*")):

@@ -14,7 +14,6 @@ from iarnet.analysis import backing_services
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
-from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import EnvVar, Port
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile, ContainerOptions
 
@@ -45,7 +44,7 @@ def use_traefik_file_provider(files: RepoFiles, app: AppDraft) -> None:
         ):
             draft.add_file(_ROUTES_FILE)
             message = f"{draft.name} reads the other components' labels from a file instead of the Docker socket."
-            draft.warnings.append(AnalysisWarning(code="labels-as-file", message=message, severity="info"))
+            draft.note("labels-as-file", message)
 
 
 def write_traefik_routes(_files: RepoFiles, app: AppDraft) -> None:

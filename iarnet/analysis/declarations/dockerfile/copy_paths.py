@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatch
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.manifests import list_parents
 from iarnet.models.component import BuildSpec
 from iarnet.runtime.dockerfile_parser import parse_dockerfile
 
@@ -20,17 +21,12 @@ class _Stage:
 def is_copied_by_build(files: RepoFiles, build: BuildSpec, source: str, target: str) -> bool:
     """Return whether the build copies `source` to `target`. False if the Dockerfile cannot be parsed."""
     copies = _find_copies(files, build)
-    ancestors = [source, *_parents(source)]
+    ancestors = [source, *list_parents(source)]
     return any(
         copied in ancestors
         and posixpath.normpath(posixpath.join(destination, posixpath.relpath(source, copied))) == target
         for copied, destination in copies
     )
-
-
-def _parents(path: str) -> list[str]:
-    parts = path.split("/")
-    return ["/".join(parts[:count]) for count in range(1, len(parts))] + ["."]
 
 
 def _find_copies(files: RepoFiles, build: BuildSpec) -> list[tuple[str, str]]:

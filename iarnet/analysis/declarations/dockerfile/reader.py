@@ -23,6 +23,7 @@ from iarnet.analysis.declarations.dockerfile.stages import (
 )
 from iarnet.analysis.declarations.dockerfile.unbuilt_frontend import find_unbuilt_frontend
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, is_auxiliary_dir
+from iarnet.analysis.ecosystems.manifests import list_parents
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import BuildSpec
@@ -235,7 +236,7 @@ def infer_project_directory(files: RepoFiles, path: str) -> str:
         is_generic_source_dir(directory) and has_manifest(files, parent)
     ):
         return parent
-    context = _best_context(files, path, [directory, *_ancestors(directory)])
+    context = _best_context(files, path, [directory, *list_parents(directory)])
     builds_context = context != directory and has_manifest(files, context) and not find_manifests(files, directory, 4)
     return context if builds_context else directory
 
@@ -262,13 +263,13 @@ def infer_build_context(files: RepoFiles, path: str) -> str:
     if _WORKSPACE_COMMAND.search((files.text(path) or "")[:20_000]):
         workspace_roots = [
             candidate
-            for candidate in (directory, *_ancestors(directory))
+            for candidate in (directory, *list_parents(directory))
             if any(files.exists(_join(candidate, name)) for name in _WORKSPACE_FILES)
         ]
         if workspace_roots:
             return workspace_roots[-1]
     return _best_context(
-        files, path, list(dict.fromkeys([infer_project_directory(files, path), directory, *_ancestors(directory)]))
+        files, path, list(dict.fromkeys([infer_project_directory(files, path), directory, *list_parents(directory)]))
     )
 
 
@@ -359,7 +360,7 @@ def _missing_artifact(files: RepoFiles, path: str) -> str:
         expanded = _expand_source(files, path, source)
         stem = re.split(r"[*?[]", expanded)[0]
         candidates = (
-            posixpath.normpath(posixpath.join(context, stem)) for context in (directory, *_ancestors(directory))
+            posixpath.normpath(posixpath.join(context, stem)) for context in (directory, *list_parents(directory))
         )
         is_artifact = not _OUTPUT_DIRECTORIES.isdisjoint(expanded.split("/")) or _BINARY.fullmatch(expanded)
         if is_artifact and not any(files.has_prefix(candidate) for candidate in candidates):
@@ -456,11 +457,6 @@ def list_copied_paths(files: RepoFiles, path: str) -> list[str]:
             if {".", "./"} & set(sources):
                 context_root = posixpath.normpath(posixpath.join(workdir, value[-1]))
     return found
-
-
-def _ancestors(directory: str) -> list[str]:
-    parts = directory.split("/")
-    return ["/".join(parts[:count]) or "." for count in range(len(parts) - 1, -1, -1)]
 
 
 def _exists_in_context(files: RepoFiles, directory: str, source: str) -> bool:

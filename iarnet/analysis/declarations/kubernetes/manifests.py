@@ -179,7 +179,3 @@ def _decode_base64(text: str) -> str:
         return base64.b64decode(text, validate=True).decode()
     except (binascii.Error, ValueError):
         return ""
-
-
-def _warning(code: str, message: str, node: YamlNode) -> AnalysisWarning:
-    return AnalysisWarning(code=code, message=message, file=node.path, line=node.line, severity="info")

@@ -20,7 +20,13 @@ from iarnet.analysis.ecosystems.go.source_scanner import (
     read_go_module,
     scan_go_packages,
 )
-from iarnet.analysis.ecosystems.manifests import find_line_number, has_regex_match, join_path
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    has_regex_match,
+    join_path,
+    list_parents,
+    strip_root_prefix,
+)
 from iarnet.analysis.ecosystems.profile_builder import build_library_profile, warn_about_loopback
 from iarnet.analysis.ecosystems.scan_results import (
     PortProtocol,
@@ -135,13 +141,8 @@ def _cached_facts(files: RepoFiles, module: GoModule, directory: str) -> SourceS
 
 def _module_root(files: RepoFiles, root: str) -> str | None:
     """Return the directory of the `go.mod` that covers `root`, or `root` itself if it has loose Go files."""
-    directory = root
-    while True:
-        if files.exists(join_path(directory, "go.mod")):
-            return directory
-        if directory in ("", "."):
-            return root if any(path.endswith(".go") for path in files.paths(root, 1)) else None
-        directory = dirname(directory) or "."
+    found = (directory for directory in (root, *list_parents(root)) if files.exists(join_path(directory, "go.mod")))
+    return next(found, root if files.find_by_suffix((".go",), root, 1) else None)
 
 
 def _binary_name(module: GoModule, directory: str) -> str:
@@ -250,9 +251,7 @@ def _service_profile(
     frontend = find_embedded_frontend(files, module, directories)
     build = _build_options(files, module, main, context, port, env_values, workspace is not None)
     if frontend and frontend.build:
-        source, target = (
-            path.removeprefix(join_path(context, "")) for path in (frontend.source_dir, frontend.target)
-        )
+        source, target = (strip_root_prefix(context, path) for path in (frontend.source_dir, frontend.target))
         build = replace(build, frontend=(replace(frontend.build, source_dir=source), target))
     return ProjectProfile(
         root=root,
@@ -346,17 +345,12 @@ def _record_evidence(
 
 def _build_context(module: GoModule) -> str:
     """Return the build context: the directory that also contains the targets of `replace` directives."""
-    directory = module.root
-    for _ in range(module.replace_depth):
-        directory = dirname(directory) or "."
-    return directory
+    return [module.root, *list_parents(module.root)][: module.replace_depth + 1][-1]
 
 
 def _workspace_root(files: RepoFiles, module: GoModule) -> str | None:
     """Return the parent directory whose `go.work` uses this module and others that it may import."""
-    directory = module.root
-    while directory not in ("", "."):
-        directory = dirname(directory) or "."
+    for directory in list_parents(module.root):
         used = _WORKSPACE_USE.findall((files.text(join_path(directory, "go.work")) or "")[:100_000])
         if len(used) > 1 and module.root in [normpath(join_path(directory, path)) for path in used]:
             return directory
@@ -372,7 +366,7 @@ def _build_options(
     env_values: dict[str, str],
     in_workspace: bool,
 ) -> GoBuild:
-    inside = "." if module.root == context else module.root.removeprefix(join_path(context, ""))
+    inside = strip_root_prefix(context, module.root)
     sources = module.packages[main.directory] if files.exists(main.directory) else (main.directory,)
     package = tuple("." if p == module.root else "./" + p.removeprefix(join_path(module.root, "")) for p in sources)
     data = find_sqlite_directories(module, module.reachable_packages(main.directory))

@@ -40,6 +40,7 @@ from iarnet.analysis.ecosystems.manifests import (
     line_number_at,
     list_source_files,
     read_json,
+    strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
 from iarnet.analysis.ecosystems.scan_results import (
@@ -201,9 +202,9 @@ def _war_profile(
     war = detect_war_runtime(files, project)
     custom_port = war.ports[0] != war.server.port and war.server.option
     command = start or war.server.start + (war.server.option.format(port=war.ports[0]) if custom_port else "")
-    directory = "." if project.root == project.context else project.root.removeprefix(join_path(project.context, ""))
+    directory = strip_root_prefix(project.context, project.root)
     build = JavaBuild(project.version, project.tool, command, directory, "war", project.wrapper, war.ports[0])
-    inside = war.file.removeprefix(join_path(project.context, "")) if war.file.endswith(".xml") else None
+    inside = strip_root_prefix(project.context, war.file) if war.file.endswith(".xml") else None
     evidence.add("language", "java", project.manifest)
     evidence.add("framework", framework or war.server.name, project.manifest)
     evidence.add(
@@ -478,7 +479,7 @@ def _build_options(
         default_start = _format_class_command(main)
     if entry and start == _format_class_command(entry.name):
         default_start = start
-    directory = "." if project.root == project.context else project.root.removeprefix(join_path(project.context, ""))
+    directory = strip_root_prefix(project.context, project.root)
     return JavaBuild(
         version=project.version,
         tool=project.tool,

@@ -14,6 +14,7 @@ from iarnet.analysis.ecosystems.manifests import (
     join_path,
     line_number_at,
     read_xml,
+    strip_root_prefix,
 )
 
 VERSIONS = (8, 11, 17, 21, 25)
@@ -206,7 +207,7 @@ def _maven_context(files: RepoFiles, root: str) -> str:
     while directory not in ("", "."):
         parent = dirname(directory) or "."
         text = files.text(join_path(parent, "pom.xml")) or ""
-        inside = directory if parent == "." else directory[len(parent) + 1 :]
+        inside = strip_root_prefix(parent, directory)
         if f"<module>{inside}</module>" not in re.sub(r"\s", "", text):
             break
         context = directory = parent

@@ -14,7 +14,7 @@ from iarnet.analysis.ecosystems import migration_commands, start_commands
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.git_metadata_usage import build_uses_git
-from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_string, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_string, join_path, strip_root_prefix
 from iarnet.analysis.ecosystems.node.build_env import make_sveltekit_env_dynamic, placeholder_build_env
 from iarnet.analysis.ecosystems.node.entry_points import (
     NodeProcess,
@@ -360,9 +360,7 @@ def _build_options(
 ) -> NodeBuild:
     executable = next(iter(start_commands.split_command(process.command)), "")
     build_args = sorted({read.name for read in facts.env if read.name.startswith(BROWSER_ENV_PREFIXES)})
-    directory = (
-        "." if project.working_dir == project.context else project.root.removeprefix(join_path(project.context, ""))
-    )
+    directory = "." if project.working_dir == project.context else strip_root_prefix(project.context, project.root)
     has_manifest = bool(project.manifests)
     script = None if project.monorepo_build else _build_script(project, framework)
     needs_build = process.serving.output or process.serving.start or process.command.startswith("node dist/")

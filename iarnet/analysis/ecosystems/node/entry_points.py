@@ -19,7 +19,13 @@ from iarnet.analysis.ecosystems.entry_ranking import (
     select_entry_point,
 )
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_string, join_path, list_file_names
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    get_nested_string,
+    join_path,
+    list_file_names,
+    strip_root_prefix,
+)
 from iarnet.analysis.ecosystems.node.frameworks import (
     BUNDLERS,
     SERVER_FRAMEWORKS,
@@ -329,13 +335,13 @@ def _list_entry_points(files: RepoFiles, project: NodeProject, facts: SourceScan
 
 
 def _has_program_name(project: NodeProject, path: str) -> bool:
-    directory = dirname(path.removeprefix(join_path(project.root, "")))
+    directory = dirname(strip_root_prefix(project.root, path))
     return directory in _PROGRAM_DIRS and has_entry_name(path, PROGRAM_NAMES)
 
 
 def _format_file_command(project: NodeProject, path: str) -> str:
     runtime = "bun" if project.manager == "bun" else "tsx" if path.endswith("ts") else "node"
-    return shlex.join((runtime, path.removeprefix(join_path(project.root, ""))))
+    return shlex.join((runtime, strip_root_prefix(project.root, path)))
 
 
 def _is_runnable(files: RepoFiles, project: NodeProject) -> bool:

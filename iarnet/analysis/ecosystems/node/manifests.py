@@ -1,7 +1,6 @@
 """Reading of `package.json`, lock files and workspace configuration."""
 
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from posixpath import dirname
@@ -16,7 +15,9 @@ from iarnet.analysis.ecosystems.manifests import (
     get_string_list,
     join_path,
     list_file_names,
+    list_parents,
     read_json,
+    strip_root_prefix,
 )
 
 VERSIONS = (18, 20, 22, 24)
@@ -167,9 +168,7 @@ def find_parent_dependencies(files: RepoFiles, project: NodeProject) -> dict[str
     if project.root == "." or project.context != project.root:
         return {}
     directories = [
-        directory
-        for directory in _ancestors(dirname(project.root))
-        if files.exists(join_path(directory, "package.json"))
+        directory for directory in list_parents(project.root) if files.exists(join_path(directory, "package.json"))
     ]
     package = read_json(files, join_path(directories[0], "package.json")) if directories else {}
     ranges = {} if has_workspaces(files, ".", package) else get_nested_mapping(package, "dependencies")
@@ -178,13 +177,6 @@ def find_parent_dependencies(files: RepoFiles, project: NodeProject) -> dict[str
         for name, version_range in ranges.items()
         if name not in project.all_dependencies
     }
-
-
-def _ancestors(directory: str) -> Iterator[str]:
-    while directory:
-        yield directory
-        directory = dirname(directory)
-    yield "."
 
 
 def _inherited_dependencies(files: RepoFiles, project: NodeProject) -> set[str]:
@@ -212,16 +204,10 @@ def has_workspaces(files: RepoFiles, root: str, package: dict[str, Any]) -> bool
 
 def _workspace_root(files: RepoFiles, root: str) -> str | None:
     """Return the nearest parent whose workspaces include `root`, unless `root` has its own lock file."""
-    if root == "." or any(lock in list_file_names(files, root) for _, lock in _LOCK_FILES):
-        return None
-    directory = root
-    while directory not in ("", "."):
-        directory = dirname(directory) or "."
-        inside = root if directory == "." else root[len(directory) + 1 :]
-        if any(
-            fnmatchcase(inside, pattern.removeprefix("./").rstrip("/"))
-            for pattern in _workspace_patterns(files, directory)
-        ):
+    has_lock = any(lock in list_file_names(files, root) for _, lock in _LOCK_FILES)
+    for directory in () if has_lock else list_parents(root):
+        patterns = (pattern.removeprefix("./").rstrip("/") for pattern in _workspace_patterns(files, directory))
+        if any(fnmatchcase(strip_root_prefix(directory, root), pattern) for pattern in patterns):
             return directory
     return None
 
@@ -383,7 +369,7 @@ def _install_files(files: RepoFiles, project: NodeProject) -> tuple[str, ...]:
     nested = files.find_by_suffix((".prisma",), context, 8)
     if context != project.root or has_workspaces(files, project.root, project.package):
         nested += [path for path in files.find_by_name(("package.json",), context, 4) if dirname(path) != context]
-    found += [path if context == "." else path[len(context) + 1 :] for path in nested[:MAX_MEMBERS]]
+    found += [strip_root_prefix(context, path) for path in nested[:MAX_MEMBERS]]
     return tuple(found)
 
 

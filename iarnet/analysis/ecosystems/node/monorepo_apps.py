@@ -11,7 +11,13 @@ from typing import Any
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, list_file_names, read_json
+from iarnet.analysis.ecosystems.manifests import (
+    get_nested_mapping,
+    get_nested_string,
+    list_file_names,
+    list_parents,
+    read_json,
+)
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, read_node_project, record_dependencies
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries, list_import_specifiers
 
@@ -52,14 +58,8 @@ class MonorepoApp:
 
 def find_monorepo_app(files: RepoFiles, root: str) -> MonorepoApp | None:
     """Return the monorepo application in `root`, searching the enclosing workspaces, or None."""
-    if found := list_monorepo_apps(files, root).get(root):
-        return found
-    parent = root
-    while parent not in ("", "."):
-        parent = dirname(parent) or "."
-        if found := list_monorepo_apps(files, parent).get(root):
-            return found
-    return None
+    found = (list_monorepo_apps(files, directory).get(root) for directory in (root, *list_parents(root)))
+    return next(filter(None, found), None)
 
 
 def delegates_to_nx(project: NodeProject) -> bool:

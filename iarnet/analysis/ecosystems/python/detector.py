@@ -22,6 +22,7 @@ from iarnet.analysis.ecosystems.manifests import (
     join_path,
     list_file_names,
     list_source_files,
+    strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.profile_builder import warn_about_loopback
 from iarnet.analysis.ecosystems.python.entry_points import (
@@ -259,10 +260,7 @@ def _infer_dependencies(files: RepoFiles, scan: _ProjectScan) -> None:
     # A framework may be imported only in a function or in a file that is not parsed, as Django is.
     texts = (files.text(path) or "" for path in scan.paths[:_MAX_IMPORT_SCAN_FILES])
     tops |= {found[0].split()[1] for text in texts for found in _FRAMEWORK_IMPORT.finditer(text)}
-    local = {
-        path.removeprefix(join_path(scan.root, "")).split("/")[0].removesuffix(".py")
-        for path in files.paths(scan.root)
-    }
+    local = {strip_root_prefix(scan.root, path).split("/")[0].removesuffix(".py") for path in files.paths(scan.root)}
     third_party = sorted(top for top in tops - sys.stdlib_module_names - local if top)
     scan.project.inline_requirements = [PACKAGE_BY_IMPORT.get(top, top) for top in third_party]
     scan.project.dependencies = {canonicalize_name(name) for name in scan.project.inline_requirements}

@@ -18,9 +18,9 @@ from iarnet.analysis.ecosystems.entry_ranking import (
     select_entry_point,
 )
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line_number, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, strip_root_prefix
 from iarnet.analysis.ecosystems.python.import_graph import find_direct_imports
-from iarnet.analysis.ecosystems.python.module_names import find_manage_script, resolve_module_name, strip_root_prefix
+from iarnet.analysis.ecosystems.python.module_names import find_manage_script, resolve_module_name
 from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule, get_string_literal
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers

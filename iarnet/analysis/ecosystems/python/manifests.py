@@ -5,7 +5,7 @@ import configparser
 import re
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
-from posixpath import commonpath, dirname, relpath
+from posixpath import commonpath, relpath
 from typing import Any
 
 from packaging.requirements import InvalidRequirement, Requirement
@@ -22,7 +22,9 @@ from iarnet.analysis.ecosystems.manifests import (
     get_string_list,
     join_path,
     list_file_names,
+    list_parents,
     read_toml,
+    strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.python.hosting_metadata import read_huggingface_space_config
 from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_syntax_recovery
@@ -153,7 +155,7 @@ def parse_requirement_names(line: str) -> set[str]:
 def _read_requirements(files: RepoFiles, root: str, project: PythonProject, evidence: EvidenceCollector) -> None:
     """Read the main requirements file. Development files are ignored if another manifest has dependencies."""
     present = files.find_by_suffix((".txt", ".in"), root, 2)
-    local = [path if root == "." else path[len(root) + 1 :] for path in present]
+    local = [strip_root_prefix(root, path) for path in present]
     selected = next((name for name in _PREFERRED_REQUIREMENTS if name in local), None)
     others = [name for name in sorted(local) if REQUIREMENT_FILES.fullmatch(name)]
     if project.dependencies:
@@ -286,14 +288,12 @@ def _set_package_manager(document: dict[str, Any], file_names: frozenset[str], p
 
 def _apply_uv_workspace(files: RepoFiles, root: str, document: dict[str, Any], project: PythonProject) -> None:
     """Make a member of a uv workspace install from the workspace root, which has the lock file."""
-    name, directory = get_nested_string(document, "project", "name"), root
-    while name and directory not in ("", "."):
-        directory = dirname(directory) or "."
+    name = get_nested_string(document, "project", "name")
+    for directory in list_parents(root) if name else ():
         if files.exists(join_path(directory, "uv.lock")):
             workspace = read_toml(files, join_path(directory, "pyproject.toml"))
-            inside = root.removeprefix(join_path(directory, "")) if directory != "." else root
             members = get_string_list(get_nested_mapping(workspace, "tool", "uv", "workspace").get("members"))
-            if any(fnmatchcase(inside, pattern) for pattern in members):
+            if any(fnmatchcase(strip_root_prefix(directory, root), pattern) for pattern in members):
                 project.manager, project.install_files = "uv", []
                 project.context, project.member = directory, name
             return

@@ -4,7 +4,7 @@ from posixpath import basename, dirname
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.directory_roles import find_manifests, rank_auxiliary_dir
-from iarnet.analysis.ecosystems.manifests import join_path
+from iarnet.analysis.ecosystems.manifests import join_path, strip_root_prefix
 from iarnet.analysis.ecosystems.python.module_parser import PythonModule
 from iarnet.analysis.repo_files import sort_by_depth
 
@@ -57,8 +57,3 @@ def find_manage_script(files: RepoFiles, root: str) -> str | None:
 
 
 _PACKAGE_LISTS = ("pyproject.toml", "requirements.txt", "Pipfile", "setup.py")
-
-
-def strip_root_prefix(root: str, path: str) -> str:
-    """Return `path` relative to `root`."""
-    return path if root in ("", ".") else path[len(root) + 1 :]
