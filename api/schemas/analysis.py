@@ -88,6 +88,7 @@ class DetectedComponent(Value):
     limits: CircuitBreakerLimits | None = None
     ejection: OutlierDetection | None = None
     session_affinity: SessionAffinity | None = None
+    keep_alive: bool = False
     volumes: tuple[Volume, ...]
     replicas: int = 1
     singleton: bool = False

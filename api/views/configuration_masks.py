@@ -17,7 +17,7 @@ _Revision = TypeVar("_Revision", bound=Revision)
 _VISIBLE_COMPONENT_FIELDS = frozenset(
     {
         *("name", "kind", "language", "framework", "root", "image", "ports", "resources", "volumes"),
-        *("replicas", "singleton", "placement", "limits", "ejection", "session_affinity"),
+        *("replicas", "singleton", "placement", "limits", "ejection", "session_affinity", "keep_alive"),
     }
 )
 _VISIBLE_CHANGES = _VISIBLE_COMPONENT_FIELDS | {"", "commit", "subdir", "depends_on"}

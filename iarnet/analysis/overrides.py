@@ -546,6 +546,7 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "singleton": lambda _, value: {"singleton": _parse_boolean(value)},
     "rewrite_source": lambda _, value: {"rewrite_source": _parse_boolean(value)},
     "session_affinity": lambda _, value: {"session_affinity": None if value == "none" else value},
+    "keep_alive": lambda _, value: {"keep_alive": _parse_boolean(value)},
     "kind": _override_kind,
     "image": lambda _, value: {"image": value, "build": None},
     "pull_policy": lambda _, value: {"pull_policy": value},

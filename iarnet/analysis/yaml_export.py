@@ -108,6 +108,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
         "limits": component.limits and component.limits.model_dump(exclude_none=True),
         "ejection": (e := component.ejection) and {"after": e.after, "for": f"{e.for_s:g}s", "percent": e.percent},
         "session_affinity": component.session_affinity,
+        "keep_alive": component.keep_alive or None,
         "schedules": {each.name: _export_schedule(each) for each in component.schedules},
         "rollout": component.rollout and format_rollout_settings(component.rollout),
         "user": component.user,

@@ -268,6 +268,7 @@ class Component(Value):
     `aliases` are additional host names by which other components reach it. `files` are copied into its container.
     A `singleton` never has two instances that run at the same time. Planning sets `image_pin` to what `image` names,
     as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
+    With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
     """
 
     name: ComponentName
@@ -288,6 +289,7 @@ class Component(Value):
     limits: CircuitBreakerLimits | None = None
     ejection: OutlierDetection | None = None
     session_affinity: SessionAffinity | None = None
+    keep_alive: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
     resources: Resources = Resources(cpu_millis=250, memory_bytes=256 * MIB)
     volumes: tuple[Volume, ...] = ()
     image_volumes: ImageVolumes = ImageVolumes()

@@ -45,7 +45,7 @@ class ServedPort(Value):
 
     `host_port` publishes it on the provider's host, at `host_ip` if that is set. `address_index` selects the
     component's own service address in the app's network. `health` is the gateway's active health check, if any.
-    `limits`, `ejection` and `session_affinity` come from the component.
+    `limits`, `ejection`, `session_affinity` and `keep_alive` come from the component.
     """
 
     component: ComponentName
@@ -58,6 +58,7 @@ class ServedPort(Value):
     limits: CircuitBreakerLimits | None = None
     ejection: OutlierDetection | None = None
     session_affinity: SessionAffinity | None = None
+    keep_alive: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:

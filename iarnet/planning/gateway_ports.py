@@ -251,6 +251,7 @@ def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, i
         limits=component.limits,
         ejection=component.ejection,
         session_affinity=component.session_affinity,
+        keep_alive=component.keep_alive,
     )
 
 

@@ -113,6 +113,8 @@ async def run_static_envoy(directory: Path, *backends: str) -> AsyncIterator[tup
 
 def make_service(port: int, host_port: int | None = None, **values: Any) -> Service:
     defaults = {"app": APP, "component": COMPONENT, "provider_id": LOCAL_PROVIDER_ID, "subnet": "127.0.0.0/8"}
+    # As the hand-configured Envoy does, with which the gateway is compared.
+    values = {"keep_alive": True} | values
     return Service(**defaults | {"address": "127.0.0.1", "port": port, "host_port": host_port} | values)
 
 

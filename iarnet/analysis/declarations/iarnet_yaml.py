@@ -459,6 +459,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "limits": ("limits", _limits),
     "ejection": ("ejection", _ejection),
     "session_affinity": ("session_affinity", _session_affinity),
+    "keep_alive": ("keep_alive", lambda node: _boolean(node, "keep_alive")),
     "resources": ("resources", _resources),
     "volumes": ("volumes", _volumes),
     "replicas": ("replicas", _replicas),

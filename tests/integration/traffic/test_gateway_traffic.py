@@ -4,8 +4,10 @@ import asyncio
 import os
 import re
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from pathlib import Path
 
+import httpx
 import psutil
 import pytest
 
@@ -330,3 +332,41 @@ async def eventually_retried(harness: GatewayHarness, count: int) -> None:
         return await harness.retry_count() >= count
 
     await eventually(tried)
+
+
+@pytest.mark.parametrize("client_connections", [0, 8], ids=["new connections", "reused connections"])
+async def test_a_server_may_close_its_connections_unannounced(
+    harness: GatewayHarness, client_connections: int
+) -> None:
+    received: list[bytes] = []
+
+    async def respond_once(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(OSError):
+            received.append((await reader.readline()).removesuffix(b" HTTP/1.1\r\n"))
+            await reader.readuntil(b"\r\n\r\n")
+            writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok")
+            await reader.read(1)  # the worst time to close: when the next request has been sent
+        writer.close()
+
+    await harness.serve()
+    await harness.gateway.admit_endpoint(instance(Replica("iarnet-shop-api-r1-0", "127.0.0.2", harness.port)))
+    requests = [(method, f"/{number}") for number in range(200) for method in ("GET", "POST")]
+    limits = httpx.Limits(max_keepalive_connections=client_connections)
+    async with (
+        await asyncio.start_server(respond_once, "127.0.0.2", harness.port),
+        httpx.AsyncClient(base_url=harness.url, limits=limits, timeout=WITHIN_S) as http,
+    ):
+        assert {(await http.request(*request)).status_code for request in requests} == {200}
+    assert received == [" ".join(request).encode() for request in requests]
+
+
+@pytest.mark.parametrize("keep_alive", [False, True])
+async def test_requests_do_not_use_up_the_ports_of_the_gateway(harness: GatewayHarness, keep_alive: bool) -> None:
+    await harness.serve(harness.service(keep_alive=keep_alive))
+    replica = await harness.replica()
+    async with httpx.AsyncClient(timeout=WITHIN_S) as http:
+        for _ in range(100):
+            (await http.get(harness.url)).raise_for_status()
+    assert replica.connection_count < 10 if keep_alive else replica.connection_count == 100
+    held = [each for each in psutil.net_connections("tcp4") if each.raddr == (replica.address, replica.port)]
+    assert len(held) < 10

@@ -50,6 +50,7 @@ class Replica:
         self.busy = asyncio.Event()
         self.failing = False
         self.request_count = 0
+        self.connection_count = 0
         self.health_checks: list[bytes] = []
         self.last_request = b""
         self._server: asyncio.Server | None = None
@@ -77,6 +78,7 @@ class Replica:
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._writers.add(writer)
+        self.connection_count += 1
         with suppress(OSError, asyncio.IncompleteReadError):
             while head := await reader.readuntil(b"\r\n\r\n"):
                 if b"user-agent: iarnet" in head.lower():

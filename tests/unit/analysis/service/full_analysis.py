@@ -51,6 +51,7 @@ API = Component(
     volumes=(Volume(name="data", path="/data", read_only=True, owner_component="db"),),
     replicas=0,
     session_affinity="cookie",
+    keep_alive=True,
     schedules=(JobSchedule(name="a", cron="@daily", timezone="CET", command=("a",), overlap="queue", timeout_s=0),),
     singleton=True,
     rollout=RolloutStrategy(strategy="canary", steps=(5, 50), header="X-Beta=1", keep_s=1.5, is_inherited=True),

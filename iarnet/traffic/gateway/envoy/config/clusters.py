@@ -29,7 +29,7 @@ _REMOTE_CONNECT_TIMEOUT_S = 2
 """Reaching a remote instance takes three round trips between the gateways."""
 
 UPSTREAM_IDLE_TIMEOUT_S = 1
-"""Idle timeout of connections to instances.
+"""Idle timeout of reusable connections to instances.
 
 It is shorter than the keep-alive timeout of application servers (gunicorn 2 s, Node.js and uvicorn 5 s): a request
 sent on a closing connection is lost and can't be retried safely.
@@ -108,6 +108,14 @@ TCP_KEEPALIVE = {
     "keepalive_probes": {"value": KEEPALIVE_PROBES},
 }
 
+_NO_TIME_WAIT = {
+    "socket_options": [{"level": 6, "name": 8, "int_value": -1, "state": "STATE_PREBIND"}]
+}
+"""`TCP_LINGER2` of -1 (tcp(7)): Linux frees a closed socket once its data and its FIN have been acknowledged.
+
+Otherwise each connection holds a port for a minute, which allows only 470 new connections per second to an instance.
+"""
+
 
 class RemoteAddress(NamedTuple):
     """The listener through which one port of a remote instance is reached. Only a UDP listener has an IP address."""
@@ -140,6 +148,7 @@ def build_cluster(
     health_log: Path | None = None,
     has_tunnels: bool = False,
     session_affinity: SessionAffinity | None = None,
+    keep_alive: bool = False,
 ) -> Any:
     """Build an Envoy cluster. Its endpoints are delivered separately, so changing one affects no other connection.
 
@@ -153,9 +162,11 @@ def build_cluster(
         health_log: File to which Envoy appends health check events.
         has_tunnels: Whether the cluster may have remote endpoints.
         session_affinity: With `client-ip`, endpoints are chosen by consistent hashing.
+        keep_alive: Whether a connection to an instance carries more than one request. With gRPC, it always does.
     """
     uses_http = protocol in HTTP_PROTOCOLS or _is_grpc_check(check)
     has_handshake = has_tunnels and protocol in HTTP_PROTOCOLS
+    is_single_use = uses_http and not (keep_alive or protocol == "grpc" or _is_grpc_check(check))
     stat_names = [
         *parser.traffic_stat_names(name, protocol),
         *(circuit_breakers.breaker_stat_names(name) if limits else []),
@@ -179,7 +190,10 @@ def build_cluster(
         ignore_health_on_host_removal=True,
         upstream_connection_options={"tcp_keepalive": TCP_KEEPALIVE},
         transport_socket_matches=[_REMOTE_SOCKET] if has_handshake else [],
-        typed_extension_protocol_options=build_http_options(check, http2=http2) if uses_http else {},
+        upstream_bind_config=_NO_TIME_WAIT if is_single_use else None,
+        typed_extension_protocol_options=build_http_options(check, http2=http2, is_single_use=is_single_use)
+        if uses_http
+        else {},
     )
 
 
@@ -212,8 +226,11 @@ def _eject_on_5xx(ejection: OutlierDetection) -> dict[str, Any]:
     }
 
 
-def build_http_options(check: HealthCheck | None, *, http2: bool) -> dict[str, Any]:
-    """Build the upstream HTTP options. By default an instance receives the protocol that its client uses."""
+def build_http_options(check: HealthCheck | None, *, http2: bool, is_single_use: bool = False) -> dict[str, Any]:
+    """Build the upstream HTTP options. By default an instance receives the protocol that its client uses.
+
+    With `is_single_use`, each request gets a new connection, which the server cannot be closing (decision 0282).
+    """
     # The idle timeout would cut off a health check that is waiting for its response.
     limit = "max_connection_duration" if check and check.type in ("http", "grpc") else "idle_timeout"
     options = HttpProtocolOptions(
@@ -221,6 +238,7 @@ def build_http_options(check: HealthCheck | None, *, http2: bool) -> dict[str, A
         common_http_protocol_options={
             limit: timedelta(seconds=UPSTREAM_IDLE_TIMEOUT_S),
             "max_headers_count": {"value": MAX_HEADERS},
+            "max_requests_per_connection": {"value": 1} if is_single_use else None,
         },
     )
     return {"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": pack_protobuf_any(options)}

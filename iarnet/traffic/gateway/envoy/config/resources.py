@@ -206,7 +206,7 @@ def _supports_http2(service: Service) -> bool:
 
 
 def _resilience_options(service: Service) -> dict[str, Any]:
-    return {"limits": service.limits, "ejection": service.ejection, "session_affinity": service.session_affinity}
+    return {name: getattr(service, name) for name in ("limits", "ejection", "session_affinity", "keep_alive")}
 
 
 def _routed_revisions(routes: Iterable[ResolvedRoute[Service]]) -> list[tuple[Service, int]]:
