@@ -81,7 +81,7 @@ from iarnet.planning.plan_notes import (
 from iarnet.planning.port_discovery import add_port_discovery
 from iarnet.planning.public_urls import https_urls_by_port
 from iarnet.planning.resource_demands import (
-    add_granted_devices,
+    add_grants,
     deployment_leases,
     selection_leases,
 )
@@ -363,11 +363,11 @@ class PlanningActivities:
         operations = add_image_pull_operations(operations, snapshot.actual, builders, moved)
         operations = network.add_operations(operations, kept, reroutes=staging.is_new)
         clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
-        reservations = deployment_leases(operations, prepare.deployment.epoch)
+        reservations = deployment_leases(operations, prepare.deployment.epoch, snapshot.states)
         if prepare.dry_run:
             await self._store.quotas.check(reservations)
         else:
-            operations = add_granted_devices(operations, await self._reserve(reservations, snapshot))
+            operations = add_grants(operations, await self._reserve(reservations, snapshot))
         return Plan(
             app=request.app,
             revision=revision.number,

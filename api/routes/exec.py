@@ -11,6 +11,7 @@ from api.errors import error_responses
 from api.permissions import require
 from api.routes.logs import find_instances
 from api.schemas.requests import ExecBody, InteractiveExecBody
+from api.streaming.exec_memory_kills import MemoryKillReportingSession
 from api.streaming.exec_websocket import close_websocket_with_error, relay_exec_session
 from api.validation.reference_checks import not_running_error
 from api.validation.resource_apps import require_not_upgrading
@@ -87,4 +88,5 @@ async def _start_exec_session(
 ) -> ExecSession:
     instance = await select_running_instance(context, app, component, body.instance)
     provider = context.providers.get(instance.provider_id)
-    return await require_exec(provider).execute(instance.name, body.command, stdin=reads, tty=terminal)
+    session = await require_exec(provider).execute(instance.name, body.command, stdin=reads, tty=terminal)
+    return MemoryKillReportingSession(session, instance, context.store, context.clock, terminal=terminal)

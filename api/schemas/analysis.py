@@ -89,6 +89,7 @@ class DetectedComponent(Value):
     ejection: OutlierDetection | None = None
     session_affinity: SessionAffinity | None = None
     keep_alive: bool = False
+    memory_burst: bool = False
     volumes: tuple[Volume, ...]
     replicas: int = 1
     singleton: bool = False

@@ -27,7 +27,14 @@ _HEALTH: dict[RunStatus, Health] = {
     "error": "unhealthy",
     "stopped": "unknown",
 }
-_ERROR_EVENTS = ("instance.crash-loop", "instance.restart-failed", "instance.storage-stopped", "instance.unavailable")
+_ERROR_EVENTS = (
+    "instance.crash-loop",
+    "instance.restart-failed",
+    "instance.storage-stopped",
+    "instance.unavailable",
+    "instance.oom-killed",
+    "instance.exited",
+)
 _WARNING_EVENTS = ("app.degraded", "instance.killed", "instance.restarted")
 
 

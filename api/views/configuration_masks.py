@@ -18,6 +18,7 @@ _VISIBLE_COMPONENT_FIELDS = frozenset(
     {
         *("name", "kind", "language", "framework", "root", "image", "ports", "resources", "volumes"),
         *("replicas", "singleton", "placement", "limits", "ejection", "session_affinity", "keep_alive"),
+        "memory_burst",
     }
 )
 _VISIBLE_CHANGES = _VISIBLE_COMPONENT_FIELDS | {"", "commit", "subdir", "depends_on"}

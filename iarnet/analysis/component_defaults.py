@@ -154,6 +154,7 @@ def _infer_restart_policy(draft: ComponentDraft, app: AppDraft) -> str | None:
 def _set_resources(draft: ComponentDraft) -> None:
     memory = 64 if draft.kind == "static" else _MEMORY_MIB.get(str(draft.facts.get("language")), 256)
     draft.merge_fact("resources", Resources())
+    draft.facts.setdefault("memory_burst", True)
     known: Resources = draft.facts["resources"]
     cpu_millis = known.cpu_millis or (100 if draft.kind == "static" else 250)
     memory_bytes = known.memory_bytes or memory * MIB
@@ -170,10 +171,7 @@ def _set_resources(draft: ComponentDraft) -> None:
 
 
 _EXTRA_PROCESS_BYTES = 128 * MIB
-"""Typical memory of each additional worker process.
-
-A worker that is OOM-killed drops a request and leaves no other trace.
-"""
+"""Typical memory of each additional worker process."""
 
 
 def _command_line(draft: ComponentDraft) -> str:

@@ -73,6 +73,7 @@ def to_component_draft(component: DeclaredComponent, detector: str) -> Component
     draft.env = {variable.name: variable for variable in draft.facts.pop("env", ())}
     for source in component.evidence:
         draft.add_evidence(source, detector)
+    _mark_memory_limit(draft)
     return draft
 
 
@@ -120,7 +121,14 @@ def _supplement(app: AppDraft, declaration: DeclarationResult, detector: str) ->
                     draft.set_default_env(variable.name, variable.value, variable.secret)
             elif name not in ("image", "build") or not {"image", "build"} & set(draft.facts):
                 draft.merge_fact(name, value, sources.get(name), detector)
+        _mark_memory_limit(draft)
         draft.root = draft.root or component.root
+
+
+def _mark_memory_limit(draft: ComponentDraft) -> None:
+    """Make declared memory a limit, unless its declaration only reserves it. Estimates are added later."""
+    if "resources" in draft.facts and draft.facts["resources"].memory_bytes:
+        draft.facts.setdefault("memory_burst", False)
 
 
 def _check_roots(files: RepoFiles, app: AppDraft) -> None:

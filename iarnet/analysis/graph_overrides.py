@@ -120,7 +120,7 @@ def _create_component(name: str, image: str, existing: Component | None, app: st
         return existing.model_copy(update={"image": image})
     service = backing_services.find_service_by_image(image)
     if service is None:
-        return Component(name=name, kind="worker", image=image)
+        return Component(name=name, kind="worker", image=image, memory_burst=True)
     prefix = f"{app_secret_prefix(app)}/{name}" if app else name
     env = tuple(
         each.model_copy(update={"secret": f"{prefix}/{each.secret}"}) if each.secret else each
@@ -130,7 +130,7 @@ def _create_component(name: str, image: str, existing: Component | None, app: st
     fields = backing_services.build_service_component_fields(service, image, literals)
     if service.provided_command and f"{image}:".startswith(("postgres:", "pgvector/", "postgis/")):
         fields["command"] = service.provided_command
-    return Component.model_validate({"name": name, "image": image, "env": env, **fields})
+    return Component.model_validate({"name": name, "image": image, "env": env, "memory_burst": True, **fields})
 
 
 def _unset_references(component: Component, removed: str, warnings: list[AnalysisWarning]) -> Component:

@@ -424,7 +424,8 @@ def _override_command(component: Component, value: str) -> dict[str, Any]:
 
 def _resource_setter(amount: str, parse: Callable[[str, str], int]) -> Callable[[Component, str], dict[str, Any]]:
     def override(component: Component, value: str) -> dict[str, Any]:
-        return {"resources": component.resources.model_copy(update={amount: parse(value, amount)})}
+        resources = component.resources.model_copy(update={amount: parse(value, amount)})
+        return {"resources": resources, "memory_burst": component.memory_burst and amount != "memory_bytes"}
 
     return override
 

@@ -269,6 +269,7 @@ class Component(Value):
     A `singleton` never has two instances that run at the same time. Planning sets `image_pin` to what `image` names,
     as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
     With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
+    With `memory_burst`, the memory in `resources` is only a reservation, which an instance may exceed.
     """
 
     name: ComponentName
@@ -291,6 +292,7 @@ class Component(Value):
     session_affinity: SessionAffinity | None = None
     keep_alive: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
     resources: Resources = Resources(cpu_millis=250, memory_bytes=256 * MIB)
+    memory_burst: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
     volumes: tuple[Volume, ...] = ()
     image_volumes: ImageVolumes = ImageVolumes()
     replicas: int = Field(default=1, ge=0, le=100)

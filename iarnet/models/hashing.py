@@ -30,6 +30,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "device_needs",
         "mounts",
         "image_pin",
+        "memory_burst",
     ),
     "ImagePin": ("id", "digest"),
     "SharedMount": ("resource", "key", "path", "read_only"),

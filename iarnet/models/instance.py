@@ -12,11 +12,14 @@ from iarnet.models.hashing import compute_hash
 from iarnet.models.image_pin import ImagePin, select_image_reference
 from iarnet.models.listen_address import HostIp
 from iarnet.models.preemption import Preemption, Priority
+from iarnet.models.problem import Problem
 from iarnet.models.project import DEFAULT_PROJECT, ProjectName
-from iarnet.models.resources import Resources
+from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
 from iarnet.models.workload import WorkloadType, is_job_instance, is_task_app
+
+_MEMORY_BURST_FACTOR, _MIN_MEMORY_BURST_BYTES = 4, 2 * GIB
 
 
 class PortBinding(Value):
@@ -46,6 +49,7 @@ class InstanceSpec(Value):
     registry credential, and the network of a task. `mounts` are the volumes of bound resources. `image_app` is the
     application that built `image`, if that is not `app`.
     `image_pin` identifies the content of `image`, whose tag may have moved since.
+    With `memory_burst`, the ledger grants it `memory_headroom_bytes` above its reservation, as it grants `devices`.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -66,6 +70,8 @@ class InstanceSpec(Value):
     image_volumes: ImageVolumes = ImageVolumes()
     mounts: tuple[SharedMount, ...] = ()
     resources: Resources = Resources()
+    memory_burst: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
+    memory_headroom_bytes: int = Field(default=0, ge=0, exclude_if=lambda size: not size)
     device_needs: DeviceNeeds = DeviceNeeds()
     devices: DeviceGrants = ()
     health: HealthCheck | None = None
@@ -96,7 +102,8 @@ class InstanceSpec(Value):
 
         `name`, `revision`, `epoch`, `owner` and `network_size` identify the deployment, not the workload, and are
         excluded. So is `gateway_hosts`: a component added later is found by its alias, and a served one keeps its
-        address. `max_price` applies only when an instance is created, and `devices` are picked for each instance.
+        address. `max_price` applies only when an instance is created, and the ledger grants `devices` and
+        `memory_headroom_bytes` to each instance.
         """
         return compute_hash(self)
 
@@ -134,6 +141,20 @@ class InstanceSpec(Value):
         """The most CPU that the instance may use. A task is held to its request, and a component can burst."""
         return self.resources.cpu_millis if is_task_app(self.app) else self.resources.cpu_limit_millis
 
+    @property
+    def memory_limit_bytes(self) -> int:
+        """The most memory that the instance may use, or 0 if it has no limit."""
+        return self.resources.memory_bytes + self.memory_headroom_bytes
+
+    def request_memory_headroom(self, capacity: Capacity) -> int:
+        """Return the headroom in bytes to ask the ledger for. It is at most half of the provider's memory."""
+        reserved = self.resources.memory_bytes
+        if not (self.memory_burst and reserved) or capacity.counts_memory_limits:
+            return 0
+        wanted = max(_MEMORY_BURST_FACTOR * reserved, _MIN_MEMORY_BURST_BYTES) - reserved
+        half = capacity.total.memory_bytes // 2 // MIB * MIB
+        return wanted if "memory_bytes" in capacity.unknown else min(wanted, half)
+
 
 InstanceState = Literal["pending", "created", "running", "exited", "lost", "removed"]
 
@@ -150,6 +171,8 @@ class Instance(Value):
     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
     `preemption` says for which work the owner of a peer's provider stops it.
     `notes` are for the user, and only the result of deploying the instance has any.
+    `memory_limit_bytes` is the limit that its provider enforces, or 0 if that is not reported.
+    `problems` holds the latest of each kind that was observed, also before a restart. Only a stored instance has any.
     """
 
     name: str
@@ -172,6 +195,7 @@ class Instance(Value):
     device_problem: str = Field(default="", max_length=2 * MAX_PROBLEM_LENGTH)
     exit_code: int | None = None
     oom_killed: bool = False
+    memory_limit_bytes: int = Field(default=0, ge=0, le=2**63, exclude_if=lambda size: not size)
     exceeded_disk_limit: bool = False
     storage_stop: str = Field(default="", max_length=200)
     is_restarting: bool = False
@@ -180,6 +204,7 @@ class Instance(Value):
     finished_at: Timestamp | None = None
     message: str = ""
     notes: tuple[str, ...] = ()
+    problems: tuple[Problem, ...] = Field(default=(), exclude_if=lambda problems: not problems)
 
     @property
     def image_volumes(self) -> tuple[str, ...]:
@@ -235,6 +260,11 @@ class InstanceRecord(NamedTuple):
     resources: Resources
     restarts: int
     is_complete: bool = False
+
+    @property
+    def memory_limit_bytes(self) -> int:
+        """The most memory that the instance may use, or 0 if it has no limit."""
+        return self.instance.memory_limit_bytes or self.resources.memory_bytes
 
     @property
     def should_run(self) -> bool:

@@ -29,6 +29,9 @@ class Lease(Value):
     `bandwidth_bps` is the instance's bandwidth limit in bits per second, or 0 if it has none. It is not a capacity of
     the provider or of an allocation; only quotas sum it.
 
+    `memory_headroom_bytes` is what the instance may use above its reservation. The ledger lowers the requested amount
+    to what is available (decision 0283). It is not a capacity either.
+
     The last five fields matter only for the tasks of borrowers. `priority` is as requested, before the owner's limit.
     `granted_at` is when the lease was first written, and `preemption` is set once its instance has to stop.
     With `is_claim`, the owner's queue does not expect the lease to end.
@@ -42,6 +45,7 @@ class Lease(Value):
     instance: str
     resources: Resources
     bandwidth_bps: int = 0
+    memory_headroom_bytes: int = 0
     device_needs: DeviceNeeds = DeviceNeeds()
     devices: tuple[DeviceGrant, ...] = ()
     state: Literal["reserved", "active"]

@@ -39,6 +39,7 @@ _SPEC_FIELDS = (
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
     *("workload", "vm", "task_files", "allocation", "device_needs"),
     "devices",  # never used: the owner replaces them with its own grants
+    *("memory_burst", "memory_headroom_bytes"),  # the owner grants the headroom too
     "image_pin",  # selects one of the borrower's own images by name, never by ID
     *("priority", "preemptible", "is_claim", "project", "max_price"),
 )

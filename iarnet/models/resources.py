@@ -79,6 +79,7 @@ class Capacity(Value):
         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
             to the platform unless a limit is configured.
         devices: The devices that the ledger grants one by one. A cluster lists none: it only counts its GPUs.
+        counts_memory_limits: The platform counts memory limits against a quota, so a limit must equal its request.
     """
 
     total: Resources
@@ -88,6 +89,7 @@ class Capacity(Value):
     machines: tuple[MachineCapacity, ...] = ()
     unknown: tuple[ResourceKind, ...] = ()
     devices: Devices = ()
+    counts_memory_limits: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
 
     def release_machines(self, components: Collection[str]) -> "Capacity":
         """Return the capacity with the requests of components, given as `{app}/{component}`, taken off `machines`."""

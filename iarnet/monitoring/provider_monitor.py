@@ -20,10 +20,13 @@ from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_job_instance, is_task_app
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.platform_restarts import PlatformRestartReporter
+from iarnet.monitoring.problem_reporter import ProblemReporter
 from iarnet.monitoring.usage_recorder import ProviderUsageRecorder
+from iarnet.planning.instance_problems import MEMORY_KILL
 from iarnet.providers.base import Provider
 from iarnet.runtime.local_health import loop_time, sleep_real_time
 from iarnet.scheduling.placement.capacity import limit_capacity
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 
@@ -47,7 +50,7 @@ class ProviderMonitor:
     share available to applications. `measure_borrowed` returns what other members' instances use on a provider; like
     this node's own, they count by their leases. `is_adopted` tells whether an application's instances with this
     node's own label are watched through another provider. `sum_machine_usage` returns `own_usage` of the other
-    providers on its machine, which is not foreign either.
+    providers on its machine, which is not foreign either. `secrets` redacts the log lines of a problem.
 
     Attributes:
         own_usage: What the managed instances of this provider used at the last measurement.
@@ -65,6 +68,7 @@ class ProviderMonitor:
         measure_borrowed: Callable[[str], Awaitable[Resources]] | None = None,
         is_adopted: Callable[[str], bool] = lambda app: False,
         sum_machine_usage: Callable[[], Resources] = Resources,
+        secrets: SecretStore | None = None,
     ) -> None:
         self.provider = provider
         self.own_usage = Resources()
@@ -79,6 +83,7 @@ class ProviderMonitor:
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
         self._restarts = PlatformRestartReporter(provider, store, gateway, clock)
+        self._problems = ProblemReporter(provider, store, secrets, clock)
         self._usage_recorder = ProviderUsageRecorder(store, clock)
         self._measure_interval_s = _CHECK_INTERVAL_S
         self._is_self_healing = provider.info.capabilities.self_healing
@@ -229,9 +234,11 @@ class ProviderMonitor:
 
     async def _dispatch(self, event: ProviderEvent) -> None:
         """Redirect traffic first, then notify the watches. Only an exit with code 0 waits for the store."""
-        if event.kind != "started" and self._is_left_to_platform(event.instance):
+        # An instance may survive the kill of one of its processes. Otherwise `died` follows.
+        is_failure = event.kind not in ("started", "oom")
+        if is_failure and self._is_left_to_platform(event.instance):
             self._restarts.add_failure(event.instance)
-        elif event.kind != "started" and not await self._prober.defer_event(event):
+        elif is_failure and not await self._prober.defer_event(event):
             await self._suspend_traffic(event)
             if not await self._is_completion(event):
                 await self._publish(event)
@@ -252,10 +259,16 @@ class ProviderMonitor:
         while True:
             event = await self._unrecorded.get()
             instance = event.instance
+            if event.kind == "oom":
+                await self._problems.report_memory_kill(instance)
+                continue
             if event.kind == "died":
                 instance = await self.provider.inspect(instance.name) or instance
             await self._record(instance)
             self._update_prober(instance)
+            if event.kind == "died" and not event.was_signaled:
+                # If it runs again, only the event describes the exit.
+                await self._problems.report_exit(instance if instance.state == "exited" else event.instance)
 
     def _update_prober(self, instance: Instance) -> None:
         if not self._is_self_healing:
@@ -269,6 +282,8 @@ class ProviderMonitor:
             await self._restarts.catch_up(rows, actual)
         for row in rows:
             current = actual.get(row.name)
+            if current and current.oom_killed and not any(each.code == MEMORY_KILL for each in row.problems):
+                await self._problems.report_memory_kill(current)
             if current and self._is_left_to_platform(current):
                 continue
             if (row.state in _STARTED_STATES or row.is_restarting) and (

@@ -236,6 +236,7 @@ def build_instance_specs(
             image_volumes=component.image_volumes,
             mounts=tuple(each.mount for each in revision.list_bindings(component.name) if each.mount),
             resources=component.resources,
+            memory_burst=component.memory_burst,
             max_price=component.placement.max_price if component.placement else None,
             health=clamp_health_check(component.health),
             user=component.user,

@@ -54,7 +54,9 @@ def without_own_reservations(
     return [subtract_credit(state) for state in states]
 
 
-def deployment_leases(operations: Iterable[Operation], epoch: int) -> list[Lease]:
+def deployment_leases(
+    operations: Iterable[Operation], epoch: int, states: Mapping[str, ProviderState]
+) -> list[Lease]:
     """Return a capacity lease for each instance that the plan creates, reserved until the change ends."""
     return [
         Lease(
@@ -65,6 +67,7 @@ def deployment_leases(operations: Iterable[Operation], epoch: int) -> list[Lease
             instance=op.spec.name,
             resources=op.spec.resources,
             bandwidth_bps=op.spec.container.bandwidth_bps,
+            memory_headroom_bytes=op.spec.request_memory_headroom(states[op.provider_id].capacity),
             state="reserved",
             epoch=epoch,
         )
@@ -73,12 +76,16 @@ def deployment_leases(operations: Iterable[Operation], epoch: int) -> list[Lease
     ]
 
 
-def add_granted_devices(operations: Iterable[Operation], leases: Iterable[Lease]) -> tuple[Operation, ...]:
-    """Return the operations with the devices that the ledger has granted in the specs of their instances."""
-    granted = {(lease.provider_id, lease.instance): lease.devices for lease in leases}
+def add_grants(operations: Iterable[Operation], leases: Iterable[Lease]) -> tuple[Operation, ...]:
+    """Return the operations with the devices and the memory headroom that the ledger has granted in their specs."""
+    granted = {
+        (lease.provider_id, lease.instance): {"memory_headroom_bytes": lease.memory_headroom_bytes}
+        | ({"devices": lease.devices} if lease.devices else {})
+        for lease in leases
+    }
     return tuple(
-        op.model_copy(update={"spec": op.spec.model_copy(update={"devices": devices})})
-        if op.spec and (devices := granted.get((op.provider_id, op.spec.name)))
+        op.model_copy(update={"spec": op.spec.model_copy(update=grants)})
+        if op.spec and (grants := granted.get((op.provider_id, op.spec.name)))
         else op
         for op in operations
     )

@@ -7,8 +7,8 @@ from iarnet.errors import InstanceExited, NotFound, NotReady
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
-from iarnet.models.resources import MIB
 from iarnet.models.variables import is_placeholder_value
+from iarnet.planning.instance_problems import suggest_memory_mib
 from iarnet.providers.base import Provider
 from iarnet.providers.port_mismatch import PortMismatchDetector, SpecResolver
 from iarnet.runtime.local_health import loop_time
@@ -149,7 +149,7 @@ def build_exit_error(
     spec: InstanceSpec, instance: Instance, condition: DependencyCondition, reason: str = ""
 ) -> InstanceExited:
     """Return the error for an instance that exited before it met `condition`. `reason` is the platform's own."""
-    mib = max(512, 2 * spec.resources.memory_bytes // MIB)
+    mib = suggest_memory_mib(instance.memory_limit_bytes or spec.memory_limit_bytes)
     memory_hint = f"Raise the memory limit: `iarnet retry {spec.app} --set {spec.component}.memory={mib}Mi`."
     hint = memory_hint if instance.was_killed else _retry_hint(spec)
     if instance.exit_code == 0 and not instance.was_killed and spec.kind != "job":

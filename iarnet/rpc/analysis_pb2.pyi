@@ -62,7 +62,7 @@ class CodeAnalysisResponse(_message.Message):
     def __init__(self, components: _Optional[_Iterable[_Union[Component, _Mapping]]] = ..., edges: _Optional[_Iterable[_Union[DAGEdge, _Mapping]]] = ..., tree: _Optional[str] = ..., version: _Optional[int] = ..., evidence: _Optional[_Iterable[_Union[CodeAnalysisResponse.Evidence, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[CodeAnalysisResponse.Warning, _Mapping]]] = ...) -> None: ...
 
 class Component(_message.Message):
-    __slots__ = ("id", "name", "type", "language", "framework", "requirements", "root", "image", "build", "entrypoint", "command", "start_command", "ports", "env", "health", "limits", "ejection", "volumes", "replicas", "user", "capabilities", "working_dir", "aliases", "files", "container", "singleton", "placement", "session_affinity", "schedules", "rollout", "pull_policy", "rewrites", "rewrite_source")
+    __slots__ = ("id", "name", "type", "language", "framework", "requirements", "root", "image", "build", "entrypoint", "command", "start_command", "ports", "env", "health", "limits", "ejection", "volumes", "replicas", "user", "capabilities", "working_dir", "aliases", "files", "container", "singleton", "placement", "session_affinity", "keep_alive", "memory_burst", "schedules", "rollout", "pull_policy", "rewrites", "rewrite_source")
     class Build(_message.Message):
         __slots__ = ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay", "secrets", "is_custom")
         class ArgsEntry(_message.Message):
@@ -265,6 +265,8 @@ class Component(_message.Message):
     SINGLETON_FIELD_NUMBER: _ClassVar[int]
     PLACEMENT_FIELD_NUMBER: _ClassVar[int]
     SESSION_AFFINITY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_ALIVE_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_BURST_FIELD_NUMBER: _ClassVar[int]
     SCHEDULES_FIELD_NUMBER: _ClassVar[int]
     ROLLOUT_FIELD_NUMBER: _ClassVar[int]
     PULL_POLICY_FIELD_NUMBER: _ClassVar[int]
@@ -298,12 +300,14 @@ class Component(_message.Message):
     singleton: bool
     placement: Component.Placement
     session_affinity: str
+    keep_alive: bool
+    memory_burst: bool
     schedules: _containers.RepeatedCompositeFieldContainer[Component.Schedule]
     rollout: _struct_pb2.Struct
     pull_policy: str
     rewrites: _containers.RepeatedCompositeFieldContainer[_struct_pb2.Struct]
     rewrite_source: bool
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., language: _Optional[str] = ..., framework: _Optional[str] = ..., requirements: _Optional[_Union[ResourceRequirements, _Mapping]] = ..., root: _Optional[str] = ..., image: _Optional[str] = ..., build: _Optional[_Union[Component.Build, _Mapping]] = ..., entrypoint: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., command: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., start_command: _Optional[str] = ..., ports: _Optional[_Iterable[_Union[Component.Port, _Mapping]]] = ..., env: _Optional[_Iterable[_Union[Component.Variable, _Mapping]]] = ..., health: _Optional[_Union[Component.Health, _Mapping]] = ..., limits: _Optional[_Union[Component.Limits, _Mapping]] = ..., ejection: _Optional[_Union[Component.Ejection, _Mapping]] = ..., volumes: _Optional[_Iterable[_Union[Component.Volume, _Mapping]]] = ..., replicas: _Optional[int] = ..., user: _Optional[str] = ..., capabilities: _Optional[_Iterable[str]] = ..., working_dir: _Optional[str] = ..., aliases: _Optional[_Iterable[str]] = ..., files: _Optional[_Iterable[_Union[Component.File, _Mapping]]] = ..., container: _Optional[_Union[_struct_pb2.Struct, _Mapping]] = ..., singleton: _Optional[bool] = ..., placement: _Optional[_Union[Component.Placement, _Mapping]] = ..., session_affinity: _Optional[str] = ..., schedules: _Optional[_Iterable[_Union[Component.Schedule, _Mapping]]] = ..., rollout: _Optional[_Union[_struct_pb2.Struct, _Mapping]] = ..., pull_policy: _Optional[str] = ..., rewrites: _Optional[_Iterable[_Union[_struct_pb2.Struct, _Mapping]]] = ..., rewrite_source: _Optional[bool] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., language: _Optional[str] = ..., framework: _Optional[str] = ..., requirements: _Optional[_Union[ResourceRequirements, _Mapping]] = ..., root: _Optional[str] = ..., image: _Optional[str] = ..., build: _Optional[_Union[Component.Build, _Mapping]] = ..., entrypoint: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., command: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., start_command: _Optional[str] = ..., ports: _Optional[_Iterable[_Union[Component.Port, _Mapping]]] = ..., env: _Optional[_Iterable[_Union[Component.Variable, _Mapping]]] = ..., health: _Optional[_Union[Component.Health, _Mapping]] = ..., limits: _Optional[_Union[Component.Limits, _Mapping]] = ..., ejection: _Optional[_Union[Component.Ejection, _Mapping]] = ..., volumes: _Optional[_Iterable[_Union[Component.Volume, _Mapping]]] = ..., replicas: _Optional[int] = ..., user: _Optional[str] = ..., capabilities: _Optional[_Iterable[str]] = ..., working_dir: _Optional[str] = ..., aliases: _Optional[_Iterable[str]] = ..., files: _Optional[_Iterable[_Union[Component.File, _Mapping]]] = ..., container: _Optional[_Union[_struct_pb2.Struct, _Mapping]] = ..., singleton: _Optional[bool] = ..., placement: _Optional[_Union[Component.Placement, _Mapping]] = ..., session_affinity: _Optional[str] = ..., keep_alive: _Optional[bool] = ..., memory_burst: _Optional[bool] = ..., schedules: _Optional[_Iterable[_Union[Component.Schedule, _Mapping]]] = ..., rollout: _Optional[_Union[_struct_pb2.Struct, _Mapping]] = ..., pull_policy: _Optional[str] = ..., rewrites: _Optional[_Iterable[_Union[_struct_pb2.Struct, _Mapping]]] = ..., rewrite_source: _Optional[bool] = ...) -> None: ...
 
 class ResourceRequirements(_message.Message):
     __slots__ = ("cpu", "memory", "gpu", "storage")

@@ -8,6 +8,7 @@ from sqlalchemy import Connection, Row, bindparam, select, update
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
+from iarnet.models.problem import Problem
 from iarnet.models.volume import VolumeRecord
 from iarnet.store.app_names import describe_holder
 from iarnet.store.apps import app_not_found_error, read_app, stale_epoch_error
@@ -75,11 +76,33 @@ class SqlInstanceRepository:
             row = select_rows(
                 connection, _STORED_FOR_UPDATE, name=instance.name, provider_id=instance.provider_id
             ).one_or_none()
-            if row and _should_record(new := instance.inherit_storage_stop(row.instance), row, self._clock()):
+            if row is None:
+                return
+            problems = row.instance.problems if row.instance else ()
+            new = instance.inherit_storage_stop(row.instance).model_copy(update={"problems": problems})
+            if _should_record(new, row, self._clock()):
                 connection.execute(_RECORD, parameters | {"instance": new} | _count_restarts(instance, row))
                 record_volumes(connection, _list_volumes(instance, row.spec))
 
         await self._database.write(work)
+
+    async def record_problem(self, instance: Instance, problem: Problem) -> bool:
+        """Update the problems in an existing row, and keep the rest of its state."""
+        parameters = {"instance_name": instance.name, "provider": instance.provider_id}
+
+        def work(connection: Connection) -> bool:
+            row = select_rows(
+                connection, _STORED_FOR_UPDATE, name=instance.name, provider_id=instance.provider_id
+            ).one_or_none()
+            if row is None or (row.instance and problem in row.instance.problems):
+                return False
+            known: Instance = row.instance or instance.model_copy(update={"problems": ()})
+            problems = (*(each for each in known.problems if each.code != problem.code), problem)
+            new = known.model_copy(update={"problems": problems})
+            connection.execute(_RECORD, parameters | {"instance": new} | _count_restarts(known, row))
+            return True
+
+        return await self._database.write(work)
 
     async def list_records(self, app: str | None = None) -> list[InstanceRecord]:
         """Read the instances with their restart counts and the relevant parts of their specs."""

@@ -22,7 +22,7 @@ from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.device_grants import assign_devices
 from iarnet.store.lease_rows import read_leases, row_to_lease, select_for_update, write_leases
-from iarnet.store.quota_checks import require_quotas
+from iarnet.store.quota_checks import grant_memory_headroom, require_quotas
 from iarnet.store.scheduler import record_placements
 from iarnet.store.statements import delete_rows, select_rows
 
@@ -204,6 +204,7 @@ def reserve_leases(
     for member in (lease for lease in requested.values() if lease.parent):
         _require_room_in_parent(connection, member, held.get(member.id), now)
     require_quotas(connection, requested.values(), now)
+    requested = grant_memory_headroom(connection, requested, now)
     for provider_id, pool in pools.items():
         sums = connection.execute(_SUM_OF_OTHERS, {"ids": requested, "providers": sorted(pool), "now": now})
         others = _row_to_resources(sums.one())

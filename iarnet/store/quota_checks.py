@@ -8,6 +8,7 @@ from sqlalchemy import Connection, bindparam, or_, select
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
 from iarnet.models.quota import Quota
+from iarnet.scheduling.memory_headroom import share_memory_headroom
 from iarnet.scheduling.queue.quota_admission import require_quota_room
 from iarnet.store import tables
 from iarnet.store.lease_rows import read_leases
@@ -34,6 +35,17 @@ def require_quotas(connection: Connection, requested: Iterable[Lease], now: date
         if (quota := read_quota(connection, project)).has_limits:
             held, spend = read_project_leases(connection, project, now), read_spend(connection, project, quota, now)
             require_quota_room(quota, leases, held=held, spend=spend, unreachable=read_unreachable(connection))
+
+
+def grant_memory_headroom(connection: Connection, requested: dict[str, Lease], now: datetime) -> dict[str, Lease]:
+    """Return the leases, by ID, with no more headroom than the quotas of their projects leave."""
+    granted = dict(requested)
+    for project in {each.project for each in requested.values() if each.project and each.memory_headroom_bytes}:
+        if (limit := read_quota(connection, project).memory_bytes) is not None:
+            own = [each for each in requested.values() if each.project == project]
+            shared = share_memory_headroom(own, read_project_leases(connection, project, now), limit)
+            granted |= {each.id: each for each in shared}
+    return granted
 
 
 def read_quota(connection: Connection, project: str) -> Quota:

@@ -1,6 +1,6 @@
 """SQL storage of quotas."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from datetime import datetime
 from typing import Any
 
@@ -11,6 +11,8 @@ from iarnet.models.lease import Lease
 from iarnet.models.preemption import Preemption
 from iarnet.models.project import ProjectFilter, project_not_found_error
 from iarnet.models.quota import Quota, QuotaAccount, QuotaKind, QuotaStatus, sum_use
+from iarnet.models.resources import Resources
+from iarnet.models.usage import UsageReport
 from iarnet.models.workload import is_task_app
 from iarnet.store import tables
 from iarnet.store.app_names import assign_lease_projects, filter_by_project, require_project
@@ -113,6 +115,8 @@ def _read_holdings(
     found, unreachable = [], read_unreachable(connection) if rows else set()
     for project, stored, exceeded_since in rows:
         quota, leases = stored or Quota(), read_project_leases(connection, project, now)
+        if quota.memory_bytes is not None and any(each.memory_headroom_bytes for each in leases):
+            leases = _add_used_headroom(connection, leases, now)
         used, spend = sum_use(leases, unreachable), float(sum_monthly_spend(connection, project, now))
         exceeded: list[QuotaKind] = [*quota.list_exceeded(used)]
         if quota.is_spent(spend):
@@ -129,3 +133,15 @@ def _read_holdings(
         )
         found.append(ProjectHoldings(status, leases))
     return found
+
+
+def _add_used_headroom(connection: Connection, leases: Sequence[Lease], now: datetime) -> list[Lease]:
+    """Return the leases with the memory that their instances were last seen to use, where that is more."""
+    reports: Iterable[UsageReport] = connection.execute(select(tables.usage_reports.c.report)).scalars()
+    used = {x.name: x.usage.memory_bytes or 0 for each in reports if each.is_current(now) for x in each.instances}
+
+    def add(lease: Lease) -> Lease:
+        excess = min(int(used.get(lease.instance, 0)) - lease.resources.memory_bytes, lease.memory_headroom_bytes)
+        return lease.model_copy(update={"resources": lease.resources + Resources(memory_bytes=max(0, excess))})
+
+    return [*map(add, leases)]

@@ -492,6 +492,7 @@ leases = Table(
     Column("is_claim", Boolean),
     Column("bandwidth_bps", BigInteger, nullable=False, server_default="0"),
     Column("project", Text, nullable=False, index=True, server_default="default"),
+    Column("memory_headroom_bytes", BigInteger, nullable=False, server_default="0"),
 )
 
 # One row per lease. `end_ms` is its expiry, and `start_ms` is in the future while its allocation pays for it.

@@ -146,6 +146,7 @@ def _create_monitor(
         measure,
         is_adopted,
         sum_machine_usage,
+        local.secrets,
     )
 
 

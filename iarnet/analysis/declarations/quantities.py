@@ -6,6 +6,7 @@
 import re
 import shlex
 
+from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import HealthCheck
 from iarnet.models.container import require_valid_bandwidth
@@ -27,6 +28,12 @@ def parse_memory_bytes(text: str, where: str) -> int:
             f"{text[:60]!r} is not a valid memory size.", where=where, hint="Use a value such as 512Mi or 1Gi."
         )
     return int(float(found[1]) * 1024 ** _EXPONENTS[found[2].lower()])
+
+
+def is_memory_only_reserved(resources: YamlNode | None) -> bool:
+    """Return whether the `resources` of Compose or Kubernetes reserve memory without limiting it."""
+    is_reserved = any(get_yaml_node(resources, key, "memory") for key in ("reservations", "requests"))
+    return is_reserved and not get_yaml_node(resources, "limits", "memory")
 
 
 def parse_cpu_millis(text: str, where: str) -> int:

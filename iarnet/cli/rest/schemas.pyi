@@ -3111,6 +3111,7 @@ class ServedPort(TypedDict):
     limits: NotRequired[CircuitBreakerLimits | None]
     ejection: NotRequired[OutlierDetection | None]
     session_affinity: NotRequired[Literal['cookie', 'client-ip'] | None]
+    keep_alive: NotRequired[bool]
 
 
 @final
@@ -4472,6 +4473,8 @@ class DetectedComponent(TypedDict):
     limits: NotRequired[CircuitBreakerLimits | None]
     ejection: NotRequired[OutlierDetection | None]
     session_affinity: NotRequired[Literal['cookie', 'client-ip'] | None]
+    keep_alive: NotRequired[bool]
+    memory_burst: NotRequired[bool]
     volumes: list[Volume]
     replicas: NotRequired[int]
     singleton: NotRequired[bool]
@@ -4653,6 +4656,7 @@ class Instance(TypedDict):
     device_problem: NotRequired[str]
     exit_code: NotRequired[int | None]
     oom_killed: NotRequired[bool]
+    memory_limit_bytes: NotRequired[int]
     exceeded_disk_limit: NotRequired[bool]
     storage_stop: NotRequired[str]
     is_restarting: NotRequired[bool]
@@ -4661,6 +4665,7 @@ class Instance(TypedDict):
     finished_at: NotRequired[str | None]
     message: NotRequired[str]
     notes: NotRequired[list[str]]
+    problems: NotRequired[list[Problem]]
 
 
 @final
@@ -4688,6 +4693,8 @@ class InstanceSpec(TypedDict):
     image_volumes: NotRequired[ImageVolumes]
     mounts: NotRequired[list[SharedMount]]
     resources: NotRequired[Resources]
+    memory_burst: NotRequired[bool]
+    memory_headroom_bytes: NotRequired[int]
     device_needs: NotRequired[DeviceNeeds]
     devices: NotRequired[list[DeviceGrant]]
     health: NotRequired[HealthCheck | None]
@@ -5665,6 +5672,7 @@ class Capacity(TypedDict):
     machines: NotRequired[list[MachineCapacity]]
     unknown: NotRequired[list[Literal['cpu_millis', 'memory_bytes', 'storage_bytes', 'gpu_millis']]]
     devices: NotRequired[list[Device]]
+    counts_memory_limits: NotRequired[bool]
 
 
 @final
@@ -5718,7 +5726,9 @@ class Component(TypedDict):
     limits: NotRequired[CircuitBreakerLimits | None]
     ejection: NotRequired[OutlierDetection | None]
     session_affinity: NotRequired[Literal['cookie', 'client-ip'] | None]
+    keep_alive: NotRequired[bool]
     resources: NotRequired[Resources]
+    memory_burst: NotRequired[bool]
     volumes: NotRequired[list[Volume]]
     image_volumes: NotRequired[ImageVolumes]
     replicas: NotRequired[int]

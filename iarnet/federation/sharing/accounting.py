@@ -26,6 +26,7 @@ from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import RESERVATION_S, PeerLease, Scope, SharingPolicy
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
+from iarnet.scheduling.memory_headroom import share_memory_headroom
 from iarnet.scheduling.placement.capacity import allocatable_resources, enforced_resources, free_resources
 from iarnet.scheduling.placement.devices import DeviceAllocator, mark_used, release_devices
 from iarnet.store.base import Clock, Store
@@ -53,8 +54,8 @@ class PeerAccounting:
         # All calls of a peer arrive at this process. The ledger's transaction orders them with local deployments.
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    async def reserve(self, lease: PeerLease, spec: InstanceSpec, *, exists: bool = False) -> tuple[DeviceGrant, ...]:
-        """Hold an instance's resources for 60 s, unless they are held already, and return its devices.
+    async def reserve(self, lease: PeerLease, spec: InstanceSpec, *, exists: bool = False) -> Lease:
+        """Hold an instance's resources for 60 s, unless they are held already, and return its entry.
 
         Raises:
             InsufficientCapacity: They exceed a limit.
@@ -70,6 +71,10 @@ class PeerAccounting:
             priority=spec.priority,
             preemptible=spec.preemptible,
         ).model_copy(update={"is_claim": spec.is_claim, "bandwidth_bps": spec.container.bandwidth_bps})
+        if spec.memory_burst:
+            headroom = spec.request_memory_headroom((await self.get_state(lease.scope.provider_id)).capacity)
+            # The borrower's own grant is within the quota of its project.
+            entry = entry.model_copy(update={"memory_headroom_bytes": min(headroom, spec.memory_headroom_bytes)})
         if spec.allocation:
             entry = entry.model_copy(update={"parent": _entry_id(lease, spec.allocation)})
         return await self._reserve_entry(lease, entry, exists=exists)
@@ -86,7 +91,7 @@ class PeerAccounting:
         # An allocation is never replaced, because its members depend on its size.
         elif held and (held.state == "active" or is_allocation_name(entry.instance)):
             return held.devices
-        devices = await self._reserve_entry(lease, entry, exists=False)
+        devices = (await self._reserve_entry(lease, entry, exists=False)).devices
         if await self.nominations.remove(lease, entry.instance):
             self._announce_change()
         return devices
@@ -150,7 +155,8 @@ class PeerAccounting:
     async def keep_only_storage(self, lease: PeerLease, entry: Lease) -> None:
         """Release the CPU, memory and devices of an instance that will never run again. It still counts as one."""
         storage = Resources(storage_bytes=entry.resources.storage_bytes)
-        kept = entry.model_copy(update={"resources": storage, "device_needs": DeviceNeeds(), "devices": ()})
+        released = {"device_needs": DeviceNeeds(), "devices": (), "memory_headroom_bytes": 0}
+        kept = entry.model_copy(update={"resources": storage, **released})
         async with self._locks[lease.scope.origin_id]:
             if entry in await self.list_entries(lease):  # the lease may have ended
                 await self._store.ledger.reserve([kept], {entry.provider_id: _UNLIMITED})
@@ -296,7 +302,7 @@ class PeerAccounting:
             granted_at=self._clock(),
         )
 
-    async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> tuple[DeviceGrant, ...]:
+    async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> Lease:
         provider_id = lease.scope.provider_id
         state = await self.get_state(provider_id)
         async with self._locks[lease.scope.origin_id]:
@@ -319,9 +325,11 @@ class PeerAccounting:
                     if not parent:
                         await self.require_turn(lease, entry.priority)
                     await self._require_task_limit(lease, others)
+            if entry.memory_headroom_bytes:
+                (entry,) = share_memory_headroom([entry], held, self._policy.resources.memory_bytes)
             cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
             limits = {provider_id: allocatable_resources(state)}
-            return (await self._store.ledger.reserve([entry], limits, cpu_limited))[0].devices
+            return (await self._store.ledger.reserve([entry], limits, cpu_limited))[0]
 
     async def _require_task_limit(self, lease: PeerLease, others: list[Lease]) -> None:
         node, provider_id, hint = self._policy.node, lease.scope.provider_id, "Wait for other tasks to end."

@@ -251,9 +251,10 @@ class MemberScope:
             if existing is None:
                 self._require_price(spec.resources, spec.max_price, spec.component)
                 await self._require_network_slot(spec)
-            # Only this ledger picks devices, whichever the borrower names.
-            devices = await accounting.reserve(lease, spec, exists=existing is not None)
-            spec = spec.model_copy(update={"devices": devices})
+            # Only this ledger grants devices and headroom, whatever the borrower names.
+            entry = await accounting.reserve(lease, spec, exists=existing is not None)
+            grants = {"devices": entry.devices, "memory_headroom_bytes": entry.memory_headroom_bytes}
+            spec = spec.model_copy(update=grants)
             try:
                 # Commands from the image may run for longer than a reservation lasts.
                 await accounting.activate(lease, spec.name)

@@ -95,7 +95,7 @@ class Observer:
     async def _sample_usage(
         self, apps: Mapping[str, App], records: Sequence[InstanceRecord], now: datetime
     ) -> list[Sample]:
-        limits = {each.instance.name: each.resources.memory_bytes for each in records}
+        limits = {each.instance.name: each.memory_limit_bytes for each in records}
         parts: dict[_Component, list[Usage]] = {}
         memory_percents: dict[_Component, float] = {}
         reports = await self._store.usage.list_reports()

@@ -179,7 +179,9 @@ def _advise_resize(
     for kind, key, to_text in (("cpu_millis", "cpu", format_milli_units), ("memory_bytes", "memory", format_size)):
         peak, held = getattr(evidence, f"peak_{kind}"), getattr(reserved, kind)
         needed = max(_SMALLEST[kind], math.ceil(peak * _HEADROOM / _STEPS[kind]) * _STEPS[kind])
-        if needed <= held // 2:
+        # The suggested option would turn a reservation with headroom into a limit.
+        has_headroom = key == "memory" and records[0].memory_limit_bytes > held
+        if needed <= held // 2 and not has_headroom:
             changes[kind] = needed
             findings.append(f"{to_text(peak)} of {to_text(held)} {'cores' if key == 'cpu' else 'memory'}")
             options += ["--set", f"{name}.{key}={to_text(needed) if key == 'cpu' else f'{needed // MIB}Mi'}"]

@@ -148,6 +148,7 @@ def instance_from_container(container: dict[str, Any], provider_id: str) -> Inst
         devices=_parse_grants(container_labels.get(DEVICES_LABEL, "")),
         exit_code=state["ExitCode"] if ended else None,
         oom_killed=state["OOMKilled"],
+        memory_limit_bytes=container["HostConfig"].get("Memory") or 0,
         started_at=_parse_time(state["StartedAt"]),
         finished_at=_parse_time(state["FinishedAt"]) if ended else None,
         message=_message(state),
@@ -174,7 +175,7 @@ def instance_from_labels(attributes: dict[str, str], provider_id: str, *, id: st
 def _host_config(
     spec: InstanceSpec, names: DockerNames, addresses: Mapping[int, str], publish_address: str
 ) -> dict[str, Any]:
-    memory = spec.resources.memory_bytes
+    memory = spec.memory_limit_bytes
     return {
         **_network_options(spec, names, addresses),
         "PortBindings": {
@@ -189,6 +190,8 @@ def _host_config(
         "SecurityOpt": ["no-new-privileges"],
         **_runtime_options(spec.container),
         "Memory": memory,
+        # When the host is short of memory, the kernel reclaims it from containers above their reservation first.
+        "MemoryReservation": spec.resources.memory_bytes if spec.memory_headroom_bytes else 0,
         # The limit for memory plus swap equals the memory limit, which disables swap.
         "MemorySwap": memory,
         # The request is the container's share under contention; on an idle host it may burst to a full core. With a

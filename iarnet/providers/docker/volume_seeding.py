@@ -259,7 +259,7 @@ class _VolumeSeeder:
                 "CapDrop": ["ALL"],
                 "CapAdd": ["CHOWN", "DAC_OVERRIDE", "FOWNER"],
                 "SecurityOpt": ["no-new-privileges"],
-                "Memory": self._spec.resources.memory_bytes,
+                "Memory": self._spec.memory_limit_bytes,
                 "NanoCpus": 10**9,
                 "PidsLimit": self._spec.container.pids,
                 "LogConfig": {"Type": "none"},

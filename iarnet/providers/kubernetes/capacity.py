@@ -177,6 +177,8 @@ def apply_quotas(capacity: Capacity, quotas: Iterable[Object], gpu_resource: str
         if quota["spec"].get("scopes") or quota["spec"].get("scopeSelector"):
             continue
         hard, used = quota["spec"].get("hard") or {}, quota.get("status", {}).get("used") or {}
+        if "limits.memory" in hard:
+            capacity = capacity.model_copy(update={"counts_memory_limits": True})
         for key in hard.keys() & keys.keys():
             kind, scale = keys[key]
             limit = parse_amount(hard[key], scale)

@@ -13,7 +13,8 @@ from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import get_condition, is_terminating
 from iarnet.providers.kubernetes.kinds import Kind, Object
 from iarnet.providers.kubernetes.logs import get_container_status
-from iarnet.providers.kubernetes.names import NAME_ANNOTATION, KubernetesNames
+from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
+from iarnet.providers.kubernetes.quantities import parse_amount
 
 CONTROLLER_KINDS = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.JOB)
 
@@ -163,7 +164,10 @@ class Workload:
 
     def _describe(self, state: Object) -> Instance:
         is_restarting = self.is_started and not self.is_job and state.get("state") != "running"
-        return self.identity.model_copy(update=state | {"is_restarting": is_restarting})
+        containers = (self.pod or {}).get("spec", {}).get("containers", ())
+        main: Object = next((each for each in containers if each["name"] == CONTAINER_NAME), {})
+        limit = parse_amount(main.get("resources", {}).get("limits", {}).get("memory", "0"))
+        return self.identity.model_copy(update=state | {"is_restarting": is_restarting, "memory_limit_bytes": limit})
 
     def _read_state(self) -> Object:
         if self.pod is None:

@@ -48,7 +48,13 @@ def list_transitions(before: Workload | None, after: Workload | None) -> Iterato
     has_exited_unseen = state == "exited" and bool(after.container) and (is_new_run or not was_exited)
     if state == "running" and (is_new_run or not was_running):
         if was_running and (terminated := after.container.get("lastState", {}).get("terminated")):
-            yield "died", after.describe_exit(terminated)
+            yield from _list_exit_events(after.describe_exit(terminated))
         yield "started", after.instance
     elif state != "running" and (was_running or has_exited_unseen):
-        yield "died", after.instance
+        yield from _list_exit_events(after.instance)
+
+
+def _list_exit_events(instance: Instance) -> Iterator[tuple[ProviderEventKind, Instance]]:
+    if instance.oom_killed:  # the kubelet reports no kill that the container survives
+        yield "oom", instance
+    yield "died", instance

@@ -183,10 +183,11 @@ def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:
     # The storage of a component is the size of its claims.
     fixed["ephemeral-storage"] = resources.storage_bytes if is_task_app(spec.app) else 0
     both = {name: str(amount) for name, amount in fixed.items() if amount}
+    burst = {"memory": str(spec.memory_limit_bytes)} if spec.memory_headroom_bytes else {}
     # As on Docker, the request is the share under contention, and an instance may burst to a full core.
     return {
         "requests": {"cpu": f"{resources.cpu_millis}m", **both},
-        "limits": {"cpu": f"{spec.cpu_limit_millis}m", **both},
+        "limits": {"cpu": f"{spec.cpu_limit_millis}m", **both, **burst},
     }
 
 

@@ -259,9 +259,8 @@ class PeerProvider:
         async with aclosing(self._follow(methods.EVENTS, NoArguments())) as events:
             async for event in events:
                 if owner == self._owner:
-                    yield ProviderEvent(
-                        provider_id=self.info.id, kind=event.kind, instance=self._accept(event.instance)
-                    )
+                    accepted = {"provider_id": self.info.id, "instance": self._accept(event.instance)}
+                    yield event.model_copy(update=accepted)
         raise ProviderUnavailable(
             f"Provider {self.info.id} closed its event stream.",
             where=self.info.id,

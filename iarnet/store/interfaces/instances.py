@@ -5,6 +5,7 @@ from typing import Protocol
 
 from iarnet.models.host import HostUsage
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
+from iarnet.models.problem import Problem
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 
@@ -34,6 +35,14 @@ class InstanceRepository(Protocol):
 
         An instance without a record is ignored, so a late event cannot restore a deleted one. A completed job stays
         completed after its container is removed. The instance's volumes are recorded in the same transaction.
+        """
+        ...
+
+    async def record_problem(self, instance: Instance, problem: Problem) -> bool:
+        """Store a problem in place of the instance's earlier one with that code. `record` never changes problems.
+
+        Returns:
+            False if the instance has no record, or already has this problem.
         """
         ...
 

@@ -13,6 +13,7 @@ from iarnet.models.quota import Quota, QuotaAmounts
 from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.task import Task
+from iarnet.models.usage import InstanceReading, Usage, UsageReport
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT, ManualClock, lease, provider_state
@@ -169,3 +170,35 @@ async def test_each_resource_is_limited(store: SqlStore, field: str) -> None:
 
     with pytest.raises(QuotaExceeded, match=f"(?i)quota on {field.partition('_')[0]}"):
         await store.ledger.reserve([replica(1, 2, **needs)], LIMITS)
+
+
+def bursting(revision: int, number: int = 0) -> Lease:
+    return replica(revision, number, mib=200).model_copy(update={"memory_headroom_bytes": 2 * GIB})
+
+
+async def reserve_headroom_mib(store: SqlStore, *leases: Lease) -> list[int]:
+    return [each.memory_headroom_bytes // MIB for each in await store.ledger.reserve([*leases], LIMITS)]
+
+
+async def test_headroom_is_granted_from_what_the_quota_leaves(store: SqlStore) -> None:
+    assert await reserve_headroom_mib(store, bursting(1)) == [2048]
+    await store.ledger.release([bursting(1).id])
+    await store.quotas.save("lab", Quota(memory_bytes=1200 * MIB))
+    assert await reserve_headroom_mib(store, bursting(1, 0), bursting(1, 1)) == [300, 300]
+    assert await reserve_headroom_mib(store, bursting(1, 0)) == [300], "a repeated request"
+    assert await reserve_headroom_mib(store, bursting(2, 0), bursting(2, 1)) == [300, 300], "a replacement"
+    assert await reserve_headroom_mib(store, bursting(2, 2), bursting(2, 3)) == [0, 0]
+    assert (await read_use(store)).memory_bytes == 800 * MIB
+
+
+async def test_headroom_in_use_counts_toward_the_quota(store: SqlStore, clock: ManualClock) -> None:
+    await store.ledger.reserve([bursting(1)], LIMITS)
+    await store.quotas.save("lab", Quota(memory_bytes=500 * MIB))
+    assert await store.quotas.list_overuse() == []
+    usage = Usage(memory_bytes=700 * MIB)
+    reading = InstanceReading(name=bursting(1).instance, app="shop", component="web", replica=0, usage=usage)
+    await store.usage.record(
+        UsageReport(kind="provider", source="box", time=clock(), over_s=10, instances=(reading,))
+    )
+    (overuse,) = await store.quotas.list_overuse()
+    assert (overuse.status.exceeded, overuse.leases[0].resources.memory_bytes) == (("memory_bytes",), 700 * MIB)

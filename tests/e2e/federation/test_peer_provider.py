@@ -10,6 +10,7 @@ import docker
 import httpx
 import pytest
 
+from iarnet.models.resources import GIB, MIB
 from tests.support.node.busybox import application, server, worker
 from tests.support.node.engine import find_container, list_engine_objects
 from tests.support.node.harness import NodeProcess, until
@@ -102,6 +103,21 @@ def test_application_runs_on_a_peer(pair: Pair, repositories: Path) -> None:
     until(lambda: pair.get_state()["is_advertised"], "the provider loses its monitor")
     describe = ("workflow", "describe", "--workflow-id", f"provider.{pair.lender.name}", "--output", "json")
     until(lambda: "STATUS_COMPLETED" in controller.temporal(*describe).out, "the provider's watch has ended")
+
+
+def test_a_peer_grants_headroom_and_reports_kills_for_memory(pair: Pair, repositories: Path) -> None:
+    controller, app = pair.controller, f"hungry-{pair.controller.name}"
+    workers = (worker(name, resources="{}") for name in ("one", "two", "three"))
+    controller.ok("deploy", application(repositories / "hungry", *workers, server()).url, "--name", app)
+    containers = (find_container(pair.engine, name) for name in controller.instances(app) if "-web-" not in name)
+    limits = [pair.engine.inspect_container(each)["HostConfig"]["Memory"] for each in containers]
+    assert min(limits) > 256 * MIB
+    assert sum(limits) <= 4 * GIB, "the default of sharing.memory"
+
+    killed = controller.cli("exec", "-a", app, "web", "dd", "if=/dev/zero", "of=/dev/null", "bs=700M", "count=1")
+    assert "ran out of memory and was killed" in killed.err
+    assert "web.memory=1024Mi" in controller.ok("status", app).out
+    controller.ok("apps", "rm", app, "--yes")
 
 
 def test_secrets_go_only_to_a_trusted_peer(pair: Pair, repositories: Path) -> None:

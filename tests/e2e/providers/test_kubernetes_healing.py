@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from iarnet.models.resources import GIB, MIB
 from iarnet.providers.kubernetes.permissions import RULES
 from tests.integration.providers.test_kubernetes_access import to_manifests
 from tests.support.node.busybox import SERVE, application, server, worker
@@ -178,3 +179,26 @@ def test_unreachable_api_server_starts_no_second_singleton(site: Site, repositor
         site.relay.restore()
     site.wait_for_status(app, "running")
     assert [(i["id"], i["state"]) for i in site.list_instances(app)] == [(before["id"], "running")]
+
+
+def test_an_estimate_has_headroom_and_kills_and_exits_are_reported(site: Site, tmp_path: Path) -> None:
+    wait = "until [ -e /tmp/go ]; do sleep 0.1; done"
+    quitter = worker("quitter", f"sh -c '{wait}; echo goodbye'", resources="{}", placement=ON_CLUSTER)
+    eater = worker("eater", f"sh -c '{wait}; exec tail /dev/zero'", resources="{memory: 64Mi}", placement=ON_CLUSTER)
+    site.deploy(tmp_path, "problems", quitter, eater)
+    amounts = [pod["spec"]["containers"][0]["resources"] for pod in site.list_objects("pods", "problems")]
+    assert {(x["requests"]["memory"], x["limits"]["memory"]) for x in amounts} == {
+        (str(64 * MIB), str(64 * MIB)),
+        (str(256 * MIB), str(2 * GIB)),
+    }
+    for name in ("quitter", "eater"):
+        site.node.cli("exec", "-a", "problems", name, "touch", "/tmp/go")
+
+    def read_problems() -> dict[str, Any]:
+        return {each["code"]: each for each in site.node.api("GET", "/api/v1/apps/problems").json()["problems"]}
+
+    until(lambda: len(read_problems()) == 2, "both are reported")
+    assert read_problems()["worker-exit"]["evidence"] == ["goodbye"]
+    assert "Its limit is 64Mi" in read_problems()["memory-kill"]["message"]
+    assert site.list_messages("problems", "instance.oom-killed")
+    site.node.ok("apps", "rm", "problems", "--yes")

@@ -38,6 +38,7 @@ NOT_HASHED = {
         "network_size",
         "max_price",
         "devices",
+        "memory_headroom_bytes",
         "project",
         "image_app",
     },

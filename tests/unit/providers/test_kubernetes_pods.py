@@ -88,8 +88,8 @@ def test_pod_of_an_earlier_controller_is_ignored() -> None:
     ("after", "events"),
     [
         (build_workload(RUNNING), []),
-        (build_workload(KILLED), [("died", 137)]),
-        (build_workload(RUNNING, restarts=1), [("died", 137), ("started", None)]),
+        (build_workload(KILLED), [("oom", 137), ("died", 137)]),
+        (build_workload(RUNNING, restarts=1), [("oom", 137), ("died", 137), ("started", None)]),
         (build_workload(RUNNING, deletionTimestamp="2026-01-02T00:00:00Z"), [("died", None)]),
         (build_workload(RUNNING, uid="another"), [("started", None)]),
         (None, [("removed", None)]),
@@ -103,7 +103,7 @@ def test_events_of_a_running_instance(after: Workload | None, events: list[tuple
 def test_each_exit_of_a_crash_loop_is_reported_once() -> None:
     exited, waiting = build_workload(KILLED, restarts=1), {"waiting": {"reason": "CrashLoopBackOff"}}
     assert list(list_transitions(exited, build_workload(waiting, restarts=1))) == []
-    assert [kind for kind, _ in list_transitions(exited, build_workload(KILLED, restarts=2))] == ["died"]
+    assert [kind for kind, _ in list_transitions(exited, build_workload(KILLED, restarts=2))] == ["oom", "died"]
 
 
 @pytest.mark.parametrize(("kind", "failures"), [("web", 3), ("database", 33)])

@@ -8505,6 +8505,7 @@ export interface components {
          *         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
          *             to the platform unless a limit is configured.
          *         devices: The devices that the ledger grants one by one. A cluster lists none: it only counts its GPUs.
+         *         counts_memory_limits: The platform counts memory limits against a quota, so a limit must equal its request.
          */
         Capacity: {
             total: components["schemas"]["Resources"];
@@ -8526,6 +8527,11 @@ export interface components {
              * @default []
              */
             devices: components["schemas"]["Device"][];
+            /**
+             * Counts Memory Limits
+             * @default false
+             */
+            counts_memory_limits: boolean;
         };
         /**
          * CapacityView
@@ -10078,6 +10084,8 @@ export interface components {
          *     `aliases` are additional host names by which other components reach it. `files` are copied into its container.
          *     A `singleton` never has two instances that run at the same time. Planning sets `image_pin` to what `image` names,
          *     as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
+         *     With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
+         *     With `memory_burst`, the memory in `resources` is only a reservation, which an instance may exceed.
          */
         Component: {
             /**
@@ -10131,6 +10139,11 @@ export interface components {
             /** Session Affinity */
             session_affinity: ("cookie" | "client-ip") | null;
             /**
+             * Keep Alive
+             * @default false
+             */
+            keep_alive: boolean;
+            /**
              * @default {
              *       "cpu_millis": 250,
              *       "memory_bytes": 268435456,
@@ -10139,6 +10152,11 @@ export interface components {
              *     }
              */
             resources: components["schemas"]["Resources"];
+            /**
+             * Memory Burst
+             * @default false
+             */
+            memory_burst: boolean;
             /**
              * Volumes
              * @default []
@@ -11881,6 +11899,16 @@ export interface components {
             ejection: components["schemas"]["OutlierDetection"] | null;
             /** Session Affinity */
             session_affinity: ("cookie" | "client-ip") | null;
+            /**
+             * Keep Alive
+             * @default false
+             */
+            keep_alive: boolean;
+            /**
+             * Memory Burst
+             * @default false
+             */
+            memory_burst: boolean;
             /** Volumes */
             volumes: components["schemas"]["Volume"][];
             /**
@@ -13818,6 +13846,8 @@ export interface components {
          *     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
          *     `preemption` says for which work the owner of a peer's provider stops it.
          *     `notes` are for the user, and only the result of deploying the instance has any.
+         *     `memory_limit_bytes` is the limit that its provider enforces, or 0 if that is not reported.
+         *     `problems` holds the latest of each kind that was observed, also before a restart. Only a stored instance has any.
          */
         Instance: {
             /** Name */
@@ -13906,6 +13936,11 @@ export interface components {
              */
             oom_killed: boolean;
             /**
+             * Memory Limit Bytes
+             * @default 0
+             */
+            memory_limit_bytes: number;
+            /**
              * Exceeded Disk Limit
              * @default false
              */
@@ -13935,6 +13970,11 @@ export interface components {
              * @default []
              */
             notes: string[];
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["Problem"][];
         };
         /**
          * InstanceList
@@ -13963,6 +14003,7 @@ export interface components {
          *     registry credential, and the network of a task. `mounts` are the volumes of bound resources. `image_app` is the
          *     application that built `image`, if that is not `app`.
          *     `image_pin` identifies the content of `image`, whose tag may have moved since.
+         *     With `memory_burst`, the ledger grants it `memory_headroom_bytes` above its reservation, as it grants `devices`.
          */
         InstanceSpec: {
             /** Name */
@@ -14032,6 +14073,16 @@ export interface components {
              *     }
              */
             resources: components["schemas"]["Resources"];
+            /**
+             * Memory Burst
+             * @default false
+             */
+            memory_burst: boolean;
+            /**
+             * Memory Headroom Bytes
+             * @default 0
+             */
+            memory_headroom_bytes: number;
             /**
              * @default {
              *       "gpu_models": [],
@@ -20445,7 +20496,7 @@ export interface components {
          *
          *     `host_port` publishes it on the provider's host, at `host_ip` if that is set. `address_index` selects the
          *     component's own service address in the app's network. `health` is the gateway's active health check, if any.
-         *     `limits`, `ejection` and `session_affinity` come from the component.
+         *     `limits`, `ejection`, `session_affinity` and `keep_alive` come from the component.
          */
         ServedPort: {
             /**
@@ -20475,6 +20526,11 @@ export interface components {
             ejection: components["schemas"]["OutlierDetection"] | null;
             /** Session Affinity */
             session_affinity: ("cookie" | "client-ip") | null;
+            /**
+             * Keep Alive
+             * @default false
+             */
+            keep_alive: boolean;
         };
         /**
          * ServiceCallResult

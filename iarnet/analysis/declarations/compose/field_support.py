@@ -94,7 +94,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
         cpu_quota="CPU cores, together with `cpu_period`",
         cpu_period="see `cpu_quota`",
         mem_limit="the memory limit",
-        mem_reservation="used as the memory limit if none is set",
+        mem_reservation="the memory to reserve if no limit is set",
         shm_size="the size of `/dev/shm`",
         pids_limit="the process limit, at most 4,096",
         ulimits="per-process limits",
@@ -230,7 +230,9 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     ),
     "deploy.resources": ComposeFieldSupport("supported", "limits and reservations"),
     "deploy.resources.limits": ComposeFieldSupport("supported", "upper limits"),
-    "deploy.resources.reservations": ComposeFieldSupport("supported", "used as the limits if none are set"),
+    "deploy.resources.reservations": ComposeFieldSupport(
+        "supported", "used if no limits are set; memory may then exceed it"
+    ),
     **_with_same_note(
         "supported",
         "the amount",

@@ -44,7 +44,8 @@ from iarnet.analysis.declarations.dockerfile.reader import (
     is_default_dockerfile,
 )
 from iarnet.analysis.declarations.interpolation import LayeredVariables, VariableInterpolator, read_env_file
-from iarnet.analysis.declarations.yaml_tree import YamlNode
+from iarnet.analysis.declarations.quantities import is_memory_only_reserved
+from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node
 from iarnet.analysis.directory_roles import find_manifests
 from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES, is_portable_env_value
 from iarnet.analysis.generated_secrets import SAMPLE_KEY, fill_secret_file, is_generatable_secret_key
@@ -603,6 +604,7 @@ _FIELDS: tuple[tuple[str, str, Callable[[YamlNode], Any]], ...] = (
     ("expose", "ports", service_fields.parse_exposed_ports),
     ("healthcheck", "health", service_fields.parse_healthcheck),
     ("deploy", "resources", service_fields.parse_resources),
+    ("deploy", "memory_burst", lambda node: is_memory_only_reserved(get_yaml_node(node, "resources")) or None),
     ("deploy", "replicas", service_fields.parse_replicas),
     ("user", "user", lambda node: None if _USER_PLACEHOLDER.fullmatch(user := node.text("user")) else user),
     ("working_dir", "working_dir", lambda node: node.text("working_dir") or None),

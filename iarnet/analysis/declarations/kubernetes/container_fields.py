@@ -7,7 +7,7 @@ from typing import Any, Literal
 from iarnet.analysis.base import FieldEvidence
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.declarations.kubernetes.manifests import KubernetesManifests, KubernetesObject
-from iarnet.analysis.declarations.quantities import parse_cpu_millis, parse_memory_bytes
+from iarnet.analysis.declarations.quantities import is_memory_only_reserved, parse_cpu_millis, parse_memory_bytes
 from iarnet.analysis.declarations.yaml_tree import (
     YamlNode,
     get_yaml_node,
@@ -37,6 +37,7 @@ def parse_container_spec(
         "entrypoint": (get_yaml_node(container, "command"), _argv),
         "command": (get_yaml_node(container, "args"), _argv),
         "resources": (get_yaml_node(container, "resources"), parse_container_resources),
+        "memory_burst": (get_yaml_node(container, "resources"), is_memory_only_reserved),
         "replicas": (manifest.get("spec", "replicas"), parse_positive_int),
         "working_dir": (get_yaml_node(container, "workingDir"), lambda node: yaml_scalar_text(node) or None),
     }

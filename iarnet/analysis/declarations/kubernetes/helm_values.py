@@ -12,6 +12,7 @@ from iarnet.analysis.declarations.kubernetes.container_fields import (
     parse_positive_int,
 )
 from iarnet.analysis.declarations.kubernetes.manifests import MAX_MANIFEST_CHARS, MAX_MANIFEST_DEPTH
+from iarnet.analysis.declarations.quantities import is_memory_only_reserved
 from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node, parse_yaml_documents, yaml_scalar_text
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
@@ -86,9 +87,9 @@ def _read_component(name: str, node: YamlNode, template_port: FieldEvidence | No
         declared.evidence.append(template_port)
     else:
         candidates.append(("ports", port, (Port(port=parse_positive_int(port) or 1),)))
-    candidates.append(
-        ("resources", get_yaml_node(node, "resources"), parse_container_resources(get_yaml_node(node, "resources")))
-    )
+    resources = get_yaml_node(node, "resources")
+    candidates.append(("resources", resources, parse_container_resources(resources)))
+    candidates.append(("memory_burst", resources, is_memory_only_reserved(resources)))
     count = get_yaml_node(node, "replicaCount") or get_yaml_node(node, "replicas")
     candidates.append(("replicas", count, parse_positive_int(count)))
     probe = get_yaml_node(node, "readinessProbe") or get_yaml_node(node, "livenessProbe")

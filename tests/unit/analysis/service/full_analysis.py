@@ -52,6 +52,7 @@ API = Component(
     replicas=0,
     session_affinity="cookie",
     keep_alive=True,
+    memory_burst=True,
     schedules=(JobSchedule(name="a", cron="@daily", timezone="CET", command=("a",), overlap="queue", timeout_s=0),),
     singleton=True,
     rollout=RolloutStrategy(strategy="canary", steps=(5, 50), header="X-Beta=1", keep_s=1.5, is_inherited=True),

@@ -108,9 +108,7 @@ TCP_KEEPALIVE = {
     "keepalive_probes": {"value": KEEPALIVE_PROBES},
 }
 
-_NO_TIME_WAIT = {
-    "socket_options": [{"level": 6, "name": 8, "int_value": -1, "state": "STATE_PREBIND"}]
-}
+_NO_TIME_WAIT = {"socket_options": [{"level": 6, "name": 8, "int_value": -1, "state": "STATE_PREBIND"}]}
 """`TCP_LINGER2` of -1 (tcp(7)): Linux frees a closed socket once its data and its FIN have been acknowledged.
 
 Otherwise each connection holds a port for a minute, which allows only 470 new connections per second to an instance.
