@@ -17,8 +17,9 @@ from activities.instance_locks import InstanceLocks
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
+from activities.startup.release_steps import ReleaseRunner
 from iarnet.data.volumes.saved_files import FileSaver, SaveResult, delete_saved_files
-from iarnet.errors import IarnetError, StaleEpoch
+from iarnet.errors import IarnetError, InstanceExited, NotReady, StaleEpoch
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
@@ -121,6 +122,8 @@ class InstanceActivities:
             try:
                 await deliver_image(provider, self._images, spec.image, spec.image_pin, spec.project)
                 await self._firewall.prepare_start(provider, spec)
+                runner = ReleaseRunner(self._store, provider, spec, self._handling, self._firewall.prepare_start)
+                release_notes = await runner.run(op_input.operation.release_steps)
                 await self._record_job(spec, is_complete=False)  # even one that fails may have migrated something
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     deployed = await self._deploy(op_input, provider, spec)
@@ -130,7 +133,7 @@ class InstanceActivities:
                 fault_injection.crash_if_fault_armed("instance.recorded")
                 await self._record_notes(deployed)
                 ready = await self._await_and_admit(op_input, provider, spec, instance)
-                return ready.model_copy(update={"notes": deployed.notes})
+                return ready.model_copy(update={"notes": (*release_notes, *deployed.notes)})
             except IarnetError as error:
                 await attach_failure_logs(error, provider, spec)
                 raise
@@ -264,9 +267,13 @@ class InstanceActivities:
         """
         if op_input.operation.port_discovery:
             await discover_port(provider, spec, op_input.operation.port_discovery)
-        instance = await wait_for_instance(
-            provider, spec, op_input.operation.until, recorded, self._firewall.prepare_start
-        )
+        try:
+            instance = await wait_for_instance(
+                provider, spec, op_input.operation.until, recorded, self._firewall.prepare_start
+            )
+        except (InstanceExited, NotReady) as error:
+            error.hint = f"{op_input.operation.failure_hint} {error.hint}".strip()
+            raise
         fault_injection.crash_if_fault_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)

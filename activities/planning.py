@@ -80,6 +80,7 @@ from iarnet.planning.plan_notes import (
 )
 from iarnet.planning.port_discovery import add_port_discovery
 from iarnet.planning.public_urls import https_urls_by_port
+from iarnet.planning.release_phase import ReleasePlanner, add_release_steps, add_setup_hints
 from iarnet.planning.resource_demands import (
     add_grants,
     deployment_leases,
@@ -311,25 +312,27 @@ class PlanningActivities:
         _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
         staging = await rollouts.stage(revision, desired, network)
         runs_jobs = request.run_jobs and not prepare.compensation
-        operations, kept = diff_instances(
-            InstanceDiffInput(
-                desired=desired,
-                actual=staging.exclude_from(
-                    invalidate_jobs(revision, snapshot.actual) if runs_jobs else snapshot.actual
-                ),
-                edges=revision.edges,
-                old_edges=await self._old_edges(prepare, snapshot),
-                rolling_back=prepare.compensation,
-                last_successful_epoch=snapshot.last_successful_epoch,
-                suspended=snapshot.suspended,
-                reseed=prepare.compensation or prepare.deployment.epoch > snapshot.last_successful_epoch + 1,
-                scope=scope,
-                unreachable=snapshot.unreachable,
-                restart=() if prepare.compensation else list_recreated_components(revision, request),
-                singletons={c.name for c in revision.components if c.singleton} | request.restore_files.keys(),
-                force_replace=network.stale_components,
-            )
+        state = InstanceDiffInput(
+            desired=desired,
+            actual=staging.exclude_from(invalidate_jobs(revision, snapshot.actual) if runs_jobs else snapshot.actual),
+            edges=revision.edges,
+            old_edges=await self._old_edges(prepare, snapshot),
+            rolling_back=prepare.compensation,
+            last_successful_epoch=snapshot.last_successful_epoch,
+            suspended=snapshot.suspended,
+            reseed=prepare.compensation or prepare.deployment.epoch > snapshot.last_successful_epoch + 1,
+            scope=scope,
+            unreachable=snapshot.unreachable,
+            restart=() if prepare.compensation else list_recreated_components(revision, request),
+            singletons={c.name for c in revision.components if c.singleton} | request.restore_files.keys(),
+            force_replace=network.stale_components,
         )
+        operations, kept = diff_instances(state)
+        in_scope = {each.spec.component for each in desired if scope is None or each.spec.component in scope}
+        releases = await self._create_release_planner(prepare, revision, snapshot)
+        steps, release_notes = releases.select_steps(operations, () if prepare.compensation else in_scope)
+        if steps:  # they run before a new instance, so one is needed even if only the command has changed
+            operations, kept = diff_instances(replace(state, force_replace={*state.force_replace, *steps}))
         if request.revision is None and not prepare.compensation:  # only then can the change be planned again
             modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
             operations = tuple(add_port_discovery(operations, modes))
@@ -362,6 +365,7 @@ class PlanningActivities:
         moved = {revision.images[component.name] for component in updated}
         operations = add_image_pull_operations(operations, snapshot.actual, builders, moved)
         operations = network.add_operations(operations, kept, reroutes=staging.is_new)
+        operations = add_setup_hints(add_release_steps(operations, revision, steps), revision)
         clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
         reservations = deployment_leases(operations, prepare.deployment.epoch, snapshot.states)
         if prepare.dry_run:
@@ -381,6 +385,7 @@ class PlanningActivities:
             image_pins={c.name: c.image_pin for c in revision.components if c.image_pin},
             notes=(
                 *target.notes,
+                *release_notes,
                 *describe_skipped_jobs(revision, operations),
                 *describe_image_updates(snapshot.previous, revision),
                 *placed.notes,
@@ -401,6 +406,25 @@ class PlanningActivities:
             ),
             warnings=await self._revisions.list_warnings(revision) if prepare.dry_run and not prepare.pins else (),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
+        )
+
+    async def _create_release_planner(
+        self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot
+    ) -> ReleasePlanner:
+        bound = {each.binding.resource for each in revision.bindings}
+        created = {each.name for each in prepare.applied if (each.section, each.action) == ("resources", "create")}
+        environment = await self._store.environments.find(revision.app) if bound and not snapshot.previous else None
+        if environment and environment.preview and environment.preview.databases == "empty":
+            created = bound
+        return ReleasePlanner(
+            prepare.request,
+            revision,
+            snapshot.previous,
+            prepare.deployment.epoch,
+            snapshot.completed_jobs,
+            volumes=None if prepare.pins else snapshot.volumes,
+            external=await self._revisions.find_external_databases(revision),
+            has_new_resources=bound <= {*created, *snapshot.new_resources},
         )
 
     async def _omit_needless_build(self, desired: DesiredInstance, snapshot: AppStateSnapshot) -> DesiredInstance:

@@ -26,6 +26,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.edge import Edge
 from iarnet.models.image_pin import PullPolicy
 from iarnet.models.job import JobSchedule
+from iarnet.models.release_phase import ReleasePhase
 from iarnet.models.rollout_strategy import RolloutStrategy
 from iarnet.models.source_rewrite import SourceRewrite
 
@@ -82,6 +83,7 @@ class DetectedComponent(Value):
     entrypoint: tuple[str, ...] | None = None
     command: tuple[str, ...] | None = None
     start_command: str | None = Field(default=None, examples=["uvicorn app:app"])
+    release: ReleasePhase = ReleasePhase()
     ports: tuple[Port, ...]
     env: tuple[EnvVar, ...]
     health: HealthCheck | None = None

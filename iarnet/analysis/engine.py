@@ -30,7 +30,6 @@ from iarnet.analysis.passes.bind_address import bind_all_interfaces
 from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
 from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatched_paths
 from iarnet.analysis.passes.database_per_component import create_database_per_component
-from iarnet.analysis.passes.db_migrations import add_migration_step
 from iarnet.analysis.passes.dev_containers import drop_dev_containers
 from iarnet.analysis.passes.django_files import serve_django_files
 from iarnet.analysis.passes.documented_volumes import add_documented_volumes
@@ -50,6 +49,7 @@ from iarnet.analysis.passes.outside_files import add_outside_files
 from iarnet.analysis.passes.platform_schedules import add_platform_schedules
 from iarnet.analysis.passes.public_settings import review_public_settings
 from iarnet.analysis.passes.public_url_env import rewrite_nextjs_public_urls, set_public_url_env
+from iarnet.analysis.passes.release_phase import add_release_phases
 from iarnet.analysis.passes.sample_configs import copy_sample_configs
 from iarnet.analysis.passes.setup_env_warnings import warn_about_admin_and_url_env
 from iarnet.analysis.passes.spring_cloud import configure_spring_cloud_clients
@@ -102,7 +102,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     set_auth_token_defaults,
     review_public_settings,  # After the values from examples, which may turn debug mode on.
     # Setup steps and persistent data.
-    add_migration_step,
+    add_release_phases,  # Before the passes that inline the repository's Dockerfile.
     chown_generated_image_volumes,  # Before volumes are added below; those passes create their own directories.
     persist_sqlite_files,  # Skips components that have a volume, so it precedes the passes that add one.
     persist_upload_dirs,

@@ -27,6 +27,8 @@ def _component_to_json(component: Component) -> dict[str, Any]:
     fields = component.model_dump(mode="json", exclude_none=True, exclude=_empty_optional_fields(component))
     if "container" in fields:
         fields["container"] = component.container.model_dump(mode="json", exclude_defaults=True)
+    if "release" in fields:
+        fields["release"] = component.release.model_dump(mode="json", exclude_defaults=True)
     resources = component.resources
     requirements = {
         "cpu": resources.cpu_millis / 1000,

@@ -20,6 +20,7 @@ from iarnet.analysis.declarations.quantities import (
     parse_duration_s,
     parse_entrypoint,
     parse_memory_bytes,
+    set_release_command,
 )
 from iarnet.analysis.declarations.rollout import ROLLOUT_KEYS
 from iarnet.analysis.declarations.schedules import SCHEDULE_KEYS, create_schedule, set_schedule_fields
@@ -59,6 +60,7 @@ from iarnet.models.component import (
 from iarnet.models.container import ContainerOptions
 from iarnet.models.job import JobSchedule
 from iarnet.models.listen_address import parse_host_ip
+from iarnet.models.release_phase import ReleasePhase
 from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import (
     ALL_COMPONENTS,
@@ -105,7 +107,9 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
     evidence = list(analysis.evidence)
     warnings = list(analysis.warnings)
     observed = _select_observed_ports(analysis, overrides)
-    values = _select_component_keys(observed | overrides.values, removed)
+    # A release phase has found a database in these directories.
+    volumes = {k: v for k, v in overrides.observed.items() if ".volumes." in k and k.partition(".")[0] in components}
+    values = _select_component_keys(volumes | observed | overrides.values, removed)
     # Choosing a health check resets `startup_only`, so an explicit value comes last.
     for key, value in sorted(values.items(), key=lambda item: item[0].endswith(".startup_only")):
         if is_graph_key(key):
@@ -116,7 +120,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
         else:
             setting = value.removesuffix("/tcp") if key in observed else value
             components[name] = _apply_override(components[name], field, setting, key)
-        detector = "startup" if key in observed else "user"
+        detector = "user" if key in overrides.values else "startup"
         visible_value = "" if ".env." in key or ".build." in key else value
         evidence.append(Evidence(fact=key, value=visible_value, file="overrides", detector=detector))
     for original in analysis.components:
@@ -156,6 +160,7 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     names |= {key.rpartition(".")[2] for key in values if key.partition(".")[2].startswith("needs.")}
     names |= {"any" for key in values if key.startswith(APP_ROLLOUT_PREFIX)}
     server: dict[str, Any] = {"kind": "web", "ports": (Port(port=80),), "health": HealthCheck(type="http")}
+    server["release"] = ReleasePhase(migration=("any",))
     built = {key.partition(".")[0] for key in values if key.partition(".")[2].startswith("build.")}
     placeholders = (
         *(Component(name=name, build=BuildSpec(), **server) for name in names & built),
@@ -552,7 +557,12 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "image": lambda _, value: {"image": value, "build": None},
     "pull_policy": lambda _, value: {"pull_policy": value},
     "command": _override_command,
-    "entrypoint": lambda _, value: {"entrypoint": parse_entrypoint(value, "entrypoint")},
+    "release_command": lambda c, value: {"release": set_release_command(c.release, "release_command", value)},
+    "setup_command": lambda c, value: {"release": set_release_command(c.release, "setup_command", value)},
+    "entrypoint": lambda c, value: {
+        "entrypoint": parse_entrypoint(value, "entrypoint"),
+        "release": c.release.model_copy(update={"keeps_entrypoint": False}),
+    },
     "port": _override_port,
     "publish": _override_publish,
     "cpu": _resource_setter("cpu_millis", parse_cpu_millis),

@@ -377,6 +377,8 @@ def _add_directory(app: AppDraft, directory: _Directory) -> None:
         if len(added) == 1:
             added[0].facts |= {name: value for name, value in hint.facts.items() if name != "env"}
         for draft in added:
+            if command := hint.facts.get("pre_deploy_command"):
+                draft.facts.setdefault("pre_deploy_command", command)
             for variable in hint.facts.get("env", ()):  # All processes share a secret, as on Heroku.
                 own = {"secret": f"keys/{variable.secret}"} if variable.secret else {}
                 draft.env.setdefault(variable.name, variable.model_copy(update=own))

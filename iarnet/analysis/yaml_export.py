@@ -19,6 +19,7 @@ from iarnet.models.job import DEFAULT_JOB_TIMEOUT_S, JobSchedule
 from iarnet.models.quantity import format_bandwidth, format_milli_units
 from iarnet.models.resources import MIB
 from iarnet.models.variables import SECRET_REFERENCE, format_variable_key
+from iarnet.planning.release_phase import format_command
 
 _COMMAND_DETECTORS = ("iarnet.yaml", "procfile", "platforms", "render")
 _SHUTDOWN_FIELDS = ("drain_timeout_s", "stop_grace_period_s")
@@ -68,11 +69,15 @@ def _dump(document: Mapping[str, Any]) -> str:
 def _export_component(component: Component, analysis: Analysis, overrides: AppOverrides) -> dict[str, Any]:
     resources, container = component.resources, component.container
     needs = {edge.to: edge.condition for edge in analysis.edges if edge.from_ == component.name}
-    placement = component.placement
+    placement, release = component.placement, component.release
     spec = {
         "kind": component.kind,
         **_export_source(component),
         "command": _export_command(component, analysis),
+        "release_command": "auto"
+        if release.migrate == "always"
+        else format_command(release.command) or ("none" if release.migrate == "never" else None),
+        "setup_command": format_command(release.setup) or None,
         "ports": [p.port if p.protocol == "http" else f"{p.port}/{p.protocol}" for p in component.ports],
         "publish": _export_publish(component),
         **_export_variables(component, overrides),

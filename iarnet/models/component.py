@@ -10,6 +10,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions, ContainerPa
 from iarnet.models.image_pin import ImagePin, PullPolicy
 from iarnet.models.job import MAX_SCHEDULES_PER_COMPONENT, JobSchedule
 from iarnet.models.listen_address import HostIp
+from iarnet.models.release_phase import ReleasePhase
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.rollout_strategy import RolloutStrategy
 from iarnet.models.scheduler import MAX_PRICE, FailureDomain, PolicyName, Spread
@@ -284,6 +285,7 @@ class Component(Value):
     entrypoint: tuple[str, ...] | None = None
     command: tuple[str, ...] | None = None
     start_command: str | None = None
+    release: ReleasePhase = Field(default=ReleasePhase(), exclude_if=lambda release: release == ReleasePhase())
     ports: tuple[Port, ...] = ()
     env: tuple[EnvVar, ...] = ()
     health: HealthCheck | None = None

@@ -11,6 +11,7 @@ from iarnet.models.image import BuildRequest
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement
+from iarnet.models.release_phase import ReleaseStep
 from iarnet.models.setting_change import SettingChange
 from iarnet.models.traffic import ServedPort
 from iarnet.models.written_files import FileHandling
@@ -49,7 +50,7 @@ class Operation(Value):
     - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
       `network_size` instances.
     - `deploy` creates or adopts an instance and waits for the condition `until`. A job that `is_skipped` is only
-      recorded as completed.
+      recorded as completed. The `release_steps` run first. `failure_hint` is shown if the instance does not start.
     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
       whether the instance opens a port.
@@ -75,6 +76,8 @@ class Operation(Value):
     network_size: int = 0
     hold: bool = False
     is_skipped: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
+    release_steps: tuple[ReleaseStep, ...] = Field(default=(), exclude_if=lambda steps: not steps)
+    failure_hint: str = Field(default="", exclude_if=lambda hint: not hint)
     volumes: tuple[str, ...] = ()
     port_discovery: PortDiscovery | None = Field(default=None, exclude_if=lambda mode: mode is None)
     files: FileHandling | None = Field(default=None, exclude_if=lambda files: files is None)

@@ -52,7 +52,7 @@ def check_declared_ports(app: str, analysis: Analysis, observed: Mapping[str, st
     """Raise `WrongPort` if a port that was observed at startup contradicts one that the repository declares."""
     for key, port in sorted(observed.items()):
         name = key.partition(".")[0]
-        if declaration := analysis.find_port_declaration(name):
+        if key == f"{name}.port" and (declaration := analysis.find_port_declaration(name)):
             declared = next(each.ports[0].port for each in analysis.components if each.name == name)
             raise WrongPort(
                 f"{name} listens on port {port}, but {declaration.location} declares port {declared}.",

@@ -452,6 +452,8 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "image": ("image", lambda node: node.text("image")),
     "pull_policy": ("pull_policy", _pull_policy),
     "command": ("start_command", _start_command),
+    "release_command": ("release_command", _start_command),
+    "setup_command": ("setup_command", _start_command),
     "ports": ("ports", _ports),
     "env": ("env", _env),
     "secrets": ("secrets", _secrets),

@@ -37,6 +37,7 @@ class _PaasConfig:
     port: int | None = None
     env: tuple[tuple[str, str], ...] = ()
     volumes: tuple[Volume, ...] = ()
+    release_command: str = ""
 
 
 class PaasConfigReader:
@@ -113,6 +114,9 @@ def _shared_facts(
             EnvVar(name=name, value=value) for name, value in config.env if _ENV_NAME.fullmatch(name)
         )
         evidence += [FieldEvidence(f"env.{name}", value, path, _line(text, name)) for name, value in config.env]
+    if command := config.release_command:
+        facts["pre_deploy_command"] = command
+        evidence.append(FieldEvidence("pre_deploy_command", command, path, _line(text, command)))
     if config.volumes:
         facts["volumes"] = config.volumes
         evidence += [
@@ -144,11 +148,14 @@ def _mapping(document: Any, key: str) -> dict[str, Any]:
 
 
 def _start_command_reader(*keys: str) -> Callable[[dict[str, Any]], _PaasConfig]:
-    """Return a reader for a format that only has a start command, at `keys`."""
+    """Return a reader for a format with a start command at `keys`, and possibly Railway's pre-deploy command."""
 
     def read(document: dict[str, Any]) -> _PaasConfig:
         command = _text(document, *keys)
-        return _PaasConfig((_Process(command, keys[-1]),) if command else ())
+        before = _mapping(document, "deploy").get("preDeployCommand")
+        steps = before if isinstance(before, list) else [before]
+        release = " && ".join(each for each in steps if isinstance(each, str))
+        return _PaasConfig((_Process(command, keys[-1]),) if command else (), release_command=release)
 
     return read
 
@@ -166,7 +173,8 @@ def _fly(document: dict[str, Any]) -> _PaasConfig:
     valid_port = port if isinstance(port, int) and not isinstance(port, bool) and 0 < port < 65536 else None
     env = tuple((name, str(value)) for name, value in _mapping(document, "env").items())
     mounts = document.get("mounts") or []
-    return _PaasConfig(processes, valid_port, env, tuple(_volumes(mounts if isinstance(mounts, list) else [mounts])))
+    volumes = tuple(_volumes(mounts if isinstance(mounts, list) else [mounts]))
+    return _PaasConfig(processes, valid_port, env, volumes, _text(document, "deploy", "release_command"))
 
 
 def _volumes(mounts: list[Any]) -> Iterator[Volume]:

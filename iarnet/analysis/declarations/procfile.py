@@ -1,4 +1,4 @@
-"""Detection of Procfiles. Each process type is a component, and `release` is a job that the others wait for."""
+"""Detection of Procfiles. Each process type is a component, except `release`, which is the release command."""
 
 import posixpath
 import re
@@ -7,8 +7,6 @@ from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvid
 from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
-from iarnet.models.component import ComponentKind
-from iarnet.models.edge import Edge
 
 _MAX_DEPTH = 3
 _LINE = re.compile(r"([A-Za-z0-9_-]+):\s*(.+)")
@@ -38,8 +36,6 @@ def _read_procfile(declaration: DeclarationResult, files: RepoFiles, path: str) 
     if text is None:
         raise InvalidComponent(f"{path} is not a text file.", where=path, hint="Save it as UTF-8.")
     directory = posixpath.dirname(path) or "."
-    others: list[str] = []
-    release = ""
     for number, line in enumerate(text.splitlines(), start=1):
         found = _LINE.fullmatch(line.strip())
         if not found:
@@ -51,15 +47,12 @@ def _read_procfile(declaration: DeclarationResult, files: RepoFiles, path: str) 
             warning = AnalysisWarning(code="skipped", message=message, file=path, line=number, severity="info")
             declaration.warnings.append(warning)
             continue
-        declared = _process(found[1], found[2], directory, path, number, declaration)
-        declaration.components.append(declared)
         if found[1] == "release":
-            release = declared.name
+            evidence = [FieldEvidence("pre_deploy_command", found[2], path, number)]
+            declared = DeclaredComponent("", directory, {"pre_deploy_command": found[2]}, evidence, hint=True)
         else:
-            others.append(declared.name)
-    if release:
-        declaration.edges += [Edge(from_=name, to=release, type="order", condition="completed") for name in others]
-        declaration.edge_evidence += [FieldEvidence(f"{name}->{release}", "completed", path) for name in others]
+            declared = _process(found[1], found[2], directory, path, number, declaration)
+        declaration.components.append(declared)
 
 
 def _process(
@@ -70,15 +63,10 @@ def _process(
     prefixed = (
         process_name if directory == "." else to_component_name(f"{posixpath.basename(directory)}-{process_name}")
     )
-    facts = {"kind": _kind(kind), "start_command": command}
-    evidence = [FieldEvidence("kind", _kind(kind), path, line), FieldEvidence("start_command", command, path, line)]
+    kind = "web" if kind == "web" else "worker"
+    facts = {"kind": kind, "start_command": command}
+    evidence = [FieldEvidence("kind", kind, path, line), FieldEvidence("start_command", command, path, line)]
     return DeclaredComponent(make_unique_name(prefixed, taken), directory, facts, evidence)
-
-
-def _kind(process: str) -> ComponentKind:
-    if process == "web":
-        return "web"
-    return "job" if process == "release" else "worker"
 
 
 def _invalid_line_warning(path: str, line: int, text: str) -> AnalysisWarning:

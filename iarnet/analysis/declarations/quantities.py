@@ -11,6 +11,7 @@ from iarnet.errors import InvalidComponent
 from iarnet.models.component import HealthCheck
 from iarnet.models.container import require_valid_bandwidth
 from iarnet.models.quantity import parse_bandwidth
+from iarnet.models.release_phase import ReleasePhase
 
 _BYTES = re.compile(r"([0-9]{1,15}(?:\.[0-9]{1,6})?)\s*([kmgt]?)(i?)(b?)", re.IGNORECASE)
 _CPU = re.compile(r"([0-9]{1,6}(?:\.[0-9]{1,9})?)(m?)")
@@ -80,6 +81,23 @@ def split_command(text: str, where: str) -> tuple[str, ...]:
 def command_to_argv(text: str, where: str) -> tuple[str, ...]:
     """Convert a shell command line to an argument vector, using `/bin/sh -c` only if it has shell syntax."""
     return ("/bin/sh", "-c", text) if _SHELL_SYNTAX.search(text) else split_command(text, where)
+
+
+def set_release_command(release: ReleasePhase, key: str, text: str) -> ReleasePhase:
+    """Apply `release_command` or `setup_command`. `none` turns it off, and `auto` selects the detected migrations.
+
+    Raises:
+        InvalidComponent: The command is malformed, or there are no migrations to select.
+    """
+    if text.strip() == "auto":
+        if key == "setup_command" or not release.migration:
+            hint = "Write the command as you would type it in a shell."
+            raise InvalidComponent("No command was detected that `auto` could stand for.", where=key, hint=hint)
+        return release.model_copy(update={"migrate": "always"})
+    argv = () if text.strip() == "none" else command_to_argv(text, key)
+    if key == "setup_command":
+        return release.model_copy(update={"setup": argv})
+    return release.model_copy(update={"command": argv, "migrate": "never" if release.migration else "internal"})
 
 
 def parse_entrypoint(text: str, where: str) -> tuple[str, ...]:

@@ -120,6 +120,8 @@ class _BlueprintTranslator:
             facts["start_command"] = yaml_scalar_text(command)
             if runtime in ("docker", "image"):
                 facts["command"] = command_to_argv(yaml_scalar_text(command), command.where)
+        if before := yaml_scalar_text(get_yaml_node(node, "preDeployCommand")):
+            facts["pre_deploy_command"] = before
         path = yaml_scalar_text(get_yaml_node(node, "healthCheckPath"))
         if path.startswith("/"):
             facts["health"] = HealthCheck(type="http", path=path)

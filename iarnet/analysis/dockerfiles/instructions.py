@@ -49,12 +49,6 @@ def cmd_instruction(start: str) -> str:
     return f"CMD {json.dumps(shlex.split(start))}"
 
 
-def chain_migration(step: str, start: str) -> str:
-    """Return a shell command that runs `start` after the migration `step`, or exits with the step's status."""
-    # `&&` would guard only the first part of a start command such as `a; b`.
-    return f"{step} || exit; {start}"
-
-
 def apt_install(packages: tuple[str, ...]) -> str | None:
     """Return a `RUN` instruction that installs Debian packages, or None if there are none."""
     if not packages:

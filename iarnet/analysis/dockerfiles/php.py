@@ -61,7 +61,6 @@ class PhpBuild:
         document_root: The directory that Apache serves.
         uses_composer: Install dependencies with Composer.
         assets: The npm script that builds the front-end assets.
-        migration_command: Runs before Apache starts.
         redirect_dir: The subdirectory of the document root that `/` redirects to.
     """
 
@@ -72,7 +71,6 @@ class PhpBuild:
     uses_composer: bool = False
     assets: str = ""
     laravel: bool = False
-    migration_command: str = ""
     redirect_dir: str = ""
     port: int | None = None
     env: Mapping[str, str] | None = None
@@ -117,11 +115,7 @@ def _run_stage(build: PhpBuild) -> list[str | None]:
         f"RUN chown -R 33:33 {writable_dirs} && chown 33:33 /app" if build.uses_composer else None,
         "USER 33",
         instructions.expose_instruction(build.port),
-        instructions.cmd_instruction(
-            instructions.chain_migration(build.migration_command, build.start)
-            if uses_apache and build.migration_command
-            else build.start
-        ),
+        instructions.cmd_instruction(build.start),
     ]
 
 

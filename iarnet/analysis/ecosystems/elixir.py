@@ -70,11 +70,7 @@ class ElixirDetector:
         command = _start_command(start, app[1])
         build = ElixirBuild(
             _elixir_version(files, root, text, evidence),
-            migration_commands.prepend_migration(
-                command,
-                migration_commands.elixir_migration_command(files, root, app[1]),
-                migration_commands.read_procfile_text(files, root),
-            ),
+            command,
             app[1],
             assets="assets.deploy" in text,
             locked=files.exists(join_path(root, "mix.lock")),
@@ -89,6 +85,7 @@ class ElixirDetector:
             facts=code.facts,
             dependencies=dependencies,
             long_running=True,
+            migration_command=migration_commands.elixir_migration_command(files, root, app[1]),
             render_dockerfile=lambda port, env: generate_elixir_dockerfile(replace(build, port=port, env=env)),
         )
         return build_project_profile(outline, evidence)

@@ -1,8 +1,4 @@
-"""Commands that run database migrations, which a developer would run by hand before the first start.
-
-The migration runs before every start of a service whose Dockerfile is generated, unless the repository already runs
-migrations itself. The tools are idempotent. A failed migration ends the instance, which fails the deployment.
-"""
+"""Commands that run database migrations, which a developer would run by hand before the first start."""
 
 import re
 import shlex
@@ -10,7 +6,6 @@ from collections.abc import Collection, Iterator
 from posixpath import dirname, relpath
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.dockerfiles.instructions import chain_migration
 from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, join_path
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
@@ -20,27 +15,15 @@ _MIGRATION_COMMAND = re.compile(
     r"^[^#\n]*(?:migrat|\bdb[: ](?:push|upgrade|prepare|sync)|drizzle-kit push|alembic\b)", re.MULTILINE
 )
 _LIFECYCLE_SCRIPTS = ("prestart", "start", "postinstall", "heroku-postbuild")
+SETUP_SCRIPT = re.compile(r"(?:db[:_-])?(?:seed|migrate)|db[:_-]?(?:setup|init)|(?:setup|init|create|seed)[:_-]?db")
+"""The name of a script in `package.json` that prepares a database."""
 _PRESTART_SCRIPTS = ("prestart.sh", "scripts/prestart.sh")
-_APP_OBJECT = re.compile(r"\b([A-Za-z_][\w.]*):[A-Za-z_]\w*(?:\(\))?(?=\s|$)")
-
-
-def prepend_migration(start: str, step: str, other_commands: str) -> str:
-    """Return the start command with the migration `step` in front of it.
-
-    The command is unchanged if there is no step, or if it or `other_commands` (the Procfile) already runs migrations.
-    """
-    is_needed = step and not runs_migrations(start) and not runs_migrations(other_commands)
-    return chain_migration(step, start) if is_needed else start
+APP_OBJECT = re.compile(r"\b([A-Za-z_][\w.]*):[A-Za-z_]\w*(?:\(\))?(?=\s|$)")
 
 
 def runs_migrations(command: str) -> bool:
     """Return whether a command or script runs database migrations outside a comment."""
     return _MIGRATION_COMMAND.search(command) is not None
-
-
-def read_procfile_text(files: RepoFiles, root: str) -> str:
-    """Return the text of the Procfile, whose `release` process may run migrations, or an empty string."""
-    return files.text(join_path(root, "Procfile")) or ""
 
 
 def node_migration_command(files: RepoFiles, project: NodeProject) -> str:
@@ -115,14 +98,13 @@ _MIGRATION_ARGUMENT = re.compile(r"\s(?=\S*(?:migrat|db:(?:push|sync)))\S+")
 """A migration script among the arguments of a script runner: `run-s db:migrate build:next`."""
 
 
-def python_migration_command(files: RepoFiles, root: str, dependencies: Collection[str], start: str) -> str:
+def python_migration_command(files: RepoFiles, root: str, dependencies: Collection[str], app: str) -> str:
     """Return the migration command for Flask-Migrate or Alembic, or an empty string.
 
-    Flask needs the application object, which is taken from `start` in WSGI notation (`shop.web:app`).
+    Flask needs the `app`: an object in WSGI notation (`shop.web:app`), or a file.
     """
-    app_object = _APP_OBJECT.search(start)
-    if "flask-migrate" in dependencies and files.paths(join_path(root, "migrations"), 1) and app_object:
-        return f"flask --app {app_object[0]} db upgrade"
+    if "flask-migrate" in dependencies and files.paths(join_path(root, "migrations"), 1) and app:
+        return f"flask --app {shlex.quote(app)} db upgrade"
     if "alembic" in dependencies and files.exists(join_path(root, "alembic.ini")):
         script = next(
             (path for path in _PRESTART_SCRIPTS if runs_migrations(files.text(join_path(root, path)) or "")), ""
@@ -150,8 +132,6 @@ _MESSAGE = re.compile(r"echo [^;&|]*")
 
 def php_migration_command(files: RepoFiles, root: str, dependencies: Collection[str]) -> str:
     """Return the migration command for Laravel or Doctrine, or an empty string."""
-    if runs_migrations(read_procfile_text(files, root)):
-        return ""
     if files.exists(join_path(root, "artisan")) and files.paths(join_path(root, "database/migrations"), 1):
         return "php artisan migrate --force"
     if "doctrine/doctrine-migrations-bundle" in dependencies and files.paths(join_path(root, "migrations"), 1):

@@ -76,6 +76,7 @@ class DetectedService:
     fixed_port: int | None = None
     context: str | None = None
     workers: tuple[ProjectProfile, ...] = ()
+    migration_command: str = ""
 
 
 def match_framework(
@@ -115,6 +116,7 @@ def build_project_profile(outline: DetectedService, evidence: EvidenceCollector)
         evidence=tuple(evidence.entries),
         warnings=tuple(evidence.warnings),
         workers=outline.workers,
+        migration_command=outline.migration_command if port else "",
     )
 
 

@@ -122,23 +122,17 @@ class RubyDetector:
             facts=code.facts,
             dependencies=dependencies,
             long_running=code.long_running,
+            migration_command=migration_commands.rails_migration_command(files, root),
         )
         version = detect_ruby_version(files, root, evidence)
-        step = migration_commands.rails_migration_command(files, root) if _SERVER_COMMAND.search(command) else ""
-        full_command = migration_commands.prepend_migration(
-            command, step, migration_commands.read_procfile_text(files, root)
-        )
         gems, install_files = frozenset(dependencies), _install_files(files, root, file_names)
-        build = RubyBuild(version, full_command, file_names, gems, install_files, _has_assets(files, root))
+        build = RubyBuild(version, command, file_names, gems, install_files, _has_assets(files, root))
         outline = replace(
             outline,
             render_dockerfile=lambda port, env: generate_ruby_dockerfile(replace(build, port=port, env=env)),
             workers=() if start else _sidekiq_workers(outline, build),
         )
         return build_project_profile(outline, evidence)
-
-
-_SERVER_COMMAND = re.compile(r"\b(?:rails s(?:erver)?|puma|rackup|unicorn|thin|passenger|falcon)\b")
 
 
 def _install_files(files: RepoFiles, root: str, file_names: frozenset[str]) -> tuple[str, ...]:

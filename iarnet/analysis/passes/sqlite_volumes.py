@@ -11,6 +11,7 @@ from iarnet.analysis.declarations.dockerfile.stages import find_dockerfile_stage
 from iarnet.analysis.directory_roles import is_auxiliary_dir
 from iarnet.models.component import BuildSpec, Volume
 from iarnet.models.edge import Edge
+from iarnet.models.release_phase import ReleasePhase
 
 _DEFAULT_MOUNT_PATH = "/data"
 _SPRING_CONFIGS = ("application.properties", "application.yml", "application.yaml")
@@ -82,9 +83,12 @@ def _runtime_user(files: RepoFiles, draft: ComponentDraft, build: BuildSpec) -> 
     if build.dockerfile_inline is not None:
         return draft.user
     stage = find_dockerfile_stage(files, build.dockerfile or "") if not build.target and not build.overlay else None
-    if stage is None or stage.workdir == "/" or _SHELL_LESS_IMAGE.search(stage.base):
+    if stage is None or _SHELL_LESS_IMAGE.search(stage.base):
         return ""
-    return str(draft.facts.get("user") or ("" if "/" in stage.base else "root"))
+    user = str(draft.facts.get("user") or ("" if "/" in stage.base else "root"))
+    # A release phase needs the volume, and only root may own `/`.
+    has_release = draft.facts["release"].model_copy(update={"keeps_entrypoint": False}) != ReleasePhase()
+    return user if stage.workdir != "/" or (user == "root" and has_release) else ""
 
 
 _SHELL_LESS_IMAGE = re.compile(r"^scratch$|distroless|chainguard")
@@ -132,7 +136,7 @@ def _mount_path(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, path:
     repo_path = join(draft.root or ".", directory).removeprefix("./")
     empty = not any("/." not in found for found in files.paths(repo_path))
     return (
-        join(read_image_workdir(files, build), directory)
+        join(read_image_workdir(files, build) or "/", directory)
         if _DATA_DIR.fullmatch(directory) and empty
         else _DEFAULT_MOUNT_PATH
     )

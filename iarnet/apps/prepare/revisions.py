@@ -1,6 +1,7 @@
 """Resolution of a change's target: an existing revision, or a new one from the latest source and overrides."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from iarnet.analysis.service.base import Analyzer
@@ -50,6 +51,7 @@ from iarnet.planning.partial_deploy import build_partial_revision, validate_skip
 from iarnet.planning.plan_notes import describe_proxied_services, drop_resolved_warnings
 from iarnet.planning.port_discovery import check_declared_ports, list_portless_components, select_discovery_modes
 from iarnet.planning.privileges import list_privileges, require_approved_privileges
+from iarnet.planning.release_phase import find_external_database
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.providers.base import ImageTags, Providers
 from iarnet.runtime import fault_injection
@@ -196,6 +198,20 @@ class RevisionResolver:
             [w for w in analysis.warnings if w.code not in PLAN_NOTE_WARNINGS], revision
         )
         return (*drop_resolved_warnings(warnings, revision.settings), *describe_proxied_services(services))
+
+    async def find_external_databases(self, revision: Revision) -> dict[str, str]:
+        """Return the result of `find_external_database` for each component with a migration or a setup command."""
+        found = {}
+        for component in (c for c in revision.components if c.release.migration or c.release.setup):
+            bound = {each.resource for each in revision.list_bindings(component.name)}
+            resources = [await self._store.resources.find(name) for name in sorted(bound)]
+            managed = bound - {each.name for each in resources if each and each.kind == "external"}
+            values = {variable.name: variable.value or "" for variable in component.env}
+            for name, secret in ((v.name, v.secret) for v in component.env if v.secret and v.value == "{secret}"):
+                with suppress(NotFound):  # in a dry run, a generated secret does not exist yet
+                    values[name] = await read_workload_secret(self._secrets, secret)
+            found[component.name] = find_external_database(revision, component, values, managed)
+        return found
 
     async def select_port_discovery(self, revision: Revision, previous: Revision | None) -> dict[str, PortDiscovery]:
         """Return the components that may turn out to be servers at their first start, with how to watch each."""

@@ -2461,6 +2461,24 @@ class RegistryLoginBody(TypedDict):
 
 
 @final
+class ReleasePhase(TypedDict):
+    migration: NotRequired[list[str]]
+    migrate: NotRequired[Literal['internal', 'always', 'never']]
+    command: NotRequired[list[str]]
+    setup: NotRequired[list[str]]
+    suggestions: NotRequired[list[str]]
+    keeps_entrypoint: NotRequired[bool]
+
+
+@final
+class ReleaseStep(TypedDict):
+    kind: Literal['migration', 'release', 'setup']
+    command: list[str]
+    version: str
+    keeps_entrypoint: NotRequired[bool]
+
+
+@final
 class RemoteAccessBody(TypedDict):
     allow_remote_access: bool
 
@@ -4467,6 +4485,7 @@ class DetectedComponent(TypedDict):
     entrypoint: NotRequired[list[str] | None]
     command: NotRequired[list[str] | None]
     start_command: NotRequired[str | None]
+    release: NotRequired[ReleasePhase]
     ports: list[Port]
     env: list[EnvVar]
     health: NotRequired[HealthCheck | None]
@@ -5720,6 +5739,7 @@ class Component(TypedDict):
     entrypoint: NotRequired[list[str] | None]
     command: NotRequired[list[str] | None]
     start_command: NotRequired[str | None]
+    release: NotRequired[ReleasePhase]
     ports: NotRequired[list[Port]]
     env: NotRequired[list[EnvVar]]
     health: NotRequired[HealthCheck | None]
@@ -5861,6 +5881,8 @@ class Operation(TypedDict):
     network_size: NotRequired[int]
     hold: NotRequired[bool]
     is_skipped: NotRequired[bool]
+    release_steps: NotRequired[list[ReleaseStep]]
+    failure_hint: NotRequired[str]
     volumes: NotRequired[list[str]]
     port_discovery: NotRequired[Literal['brief', 'full'] | None]
     files: NotRequired[FileHandling | None]
@@ -5959,6 +5981,7 @@ class RevisionView(TypedDict):
     bindings: NotRequired[list[AppliedBinding]]
     copy_of: NotRequired[int | None]
     promotion: NotRequired[Promotion | None]
+    kept_keys: NotRequired[dict[str, list[str]]]
     created_at: str
     runs: bool
     has_run: bool

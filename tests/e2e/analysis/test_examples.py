@@ -82,7 +82,7 @@ EXAMPLES = [
         "cli",
         use_queue,
         lambda r: r.replace("web.py", "POST /texts", "changed"),
-        {"web", "worker", "release"},
+        {"web", "worker"},
         "changed",
     ),
     Example(

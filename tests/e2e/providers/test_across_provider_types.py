@@ -11,6 +11,7 @@ from tests.support.node.cluster import start_nodes
 from tests.support.node.harness import until
 from tests.support.node.mixed_network import Network, create_mixed_network, proxy_to
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
+from tests.support.release_phase import check_release_phase
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -97,3 +98,11 @@ def test_update_in_the_cluster_fails_no_request_from_outside(network: Network, t
         until(lambda: outcomes["WebTwo"] > 5, "the update answers")
     assert outcomes.keys() == {"WebOne", "WebTwo"}
     controller.ok("apps", "rm", app, "--yes")
+
+
+@pytest.mark.parametrize("provider", ["k8s", "peer"])
+def test_release_phase_runs_in_the_cluster_and_on_a_peer(network: Network, tmp_path: Path, provider: str) -> None:
+    if provider == "peer" and network.peer.name not in network.controller.ok("providers").out:
+        network.join_peer()
+    placement = f"{{provider: {network.peer.name if provider == 'peer' else provider}}}"
+    check_release_phase(network.controller.cli, tmp_path / f"released-{provider}", placement=placement)

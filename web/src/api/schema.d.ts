@@ -10124,6 +10124,17 @@ export interface components {
             /** Start Command */
             start_command: string | null;
             /**
+             * @default {
+             *       "migration": [],
+             *       "migrate": "internal",
+             *       "command": [],
+             *       "setup": [],
+             *       "suggestions": [],
+             *       "keeps_entrypoint": false
+             *     }
+             */
+            release: components["schemas"]["ReleasePhase"];
+            /**
              * Ports
              * @default []
              */
@@ -11890,6 +11901,17 @@ export interface components {
              * @example uvicorn app:app
              */
             start_command: string | null;
+            /**
+             * @default {
+             *       "migration": [],
+             *       "migrate": "internal",
+             *       "command": [],
+             *       "setup": [],
+             *       "suggestions": [],
+             *       "keeps_entrypoint": false
+             *     }
+             */
+            release: components["schemas"]["ReleasePhase"];
             /** Ports */
             ports: components["schemas"]["Port"][];
             /** Env */
@@ -15656,7 +15678,7 @@ export interface components {
          *     - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
          *       `network_size` instances.
          *     - `deploy` creates or adopts an instance and waits for the condition `until`. A job that `is_skipped` is only
-         *       recorded as completed.
+         *       recorded as completed. The `release_steps` run first. `failure_hint` is shown if the instance does not start.
          *     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
          *       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
          *       whether the instance opens a port.
@@ -15736,6 +15758,16 @@ export interface components {
              * @default false
              */
             is_skipped: boolean;
+            /**
+             * Release Steps
+             * @default []
+             */
+            release_steps: components["schemas"]["ReleaseStep"][];
+            /**
+             * Failure Hint
+             * @default
+             */
+            failure_hint: string;
             /**
              * Volumes
              * @default []
@@ -18384,6 +18416,71 @@ export interface components {
             verify?: boolean;
         };
         /**
+         * ReleasePhase
+         * @description What runs before the instances of a new revision start. An empty argument vector means no command.
+         *
+         *     Attributes:
+         *         migration: The migration command of the project's framework, as the analysis has detected it.
+         *         migrate: When `migration` runs. `internal` excludes a database that IARNet does not manage.
+         *         command: The release command that the user or the repository declares. It runs after `migration`.
+         *         setup: A command that runs only once, after the others.
+         *         suggestions: Setup commands that the repository mentions, as shell text. They never run unasked.
+         *         keeps_entrypoint: The commands are passed to the component's entrypoint, instead of replacing it.
+         */
+        ReleasePhase: {
+            /**
+             * Migration
+             * @default []
+             */
+            migration: string[];
+            /**
+             * Migrate
+             * @default internal
+             * @enum {string}
+             */
+            migrate: "internal" | "always" | "never";
+            /**
+             * Command
+             * @default []
+             */
+            command: string[];
+            /**
+             * Setup
+             * @default []
+             */
+            setup: string[];
+            /**
+             * Suggestions
+             * @default []
+             */
+            suggestions: string[];
+            /**
+             * Keeps Entrypoint
+             * @default false
+             */
+            keeps_entrypoint: boolean;
+        };
+        /**
+         * ReleaseStep
+         * @description One command of a plan's release phase. Its completion is recorded as `version`, so that it is not repeated.
+         */
+        ReleaseStep: {
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "migration" | "release" | "setup";
+            /** Command */
+            command: string[];
+            /** Version */
+            version: string;
+            /**
+             * Keeps Entrypoint
+             * @default false
+             */
+            keeps_entrypoint: boolean;
+        };
+        /**
          * RemoteAccessBody
          * @description Whether other nodes may use this node's providers.
          */
@@ -19508,6 +19605,13 @@ export interface components {
             /** Copy Of */
             copy_of: number | null;
             promotion: components["schemas"]["Promotion"] | null;
+            /**
+             * Kept Keys
+             * @default {}
+             */
+            kept_keys: {
+                [key: string]: string[];
+            };
             /**
              * Created At
              * Format: date-time

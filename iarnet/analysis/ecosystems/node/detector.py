@@ -367,13 +367,10 @@ def _build_options(
     step = (
         migration_commands.node_migration_command(files, project) if port and process.serving.output is None else ""
     )
-    start = migration_commands.prepend_migration(
-        process.command, step, migration_commands.read_procfile_text(files, project.working_dir)
-    )
     build_runs_app = framework is not None and framework.serves_html and process.serving.output is None
     return NodeBuild(
         version=project.version,
-        start=start,
+        start=process.command,
         manager=project.manager,
         manager_version=project.manager_version,
         locked=project.lock is not None,
@@ -400,7 +397,7 @@ def _build_options(
         ),
         prune=process.serving.output is None
         and has_manifest
-        and not _needs_dev_dependencies(project, executable, start),
+        and not _needs_dev_dependencies(project, executable, step),
         manager_at_run=_needs_package_manager(files, project, process),
         system_packages=("openssl",)
         if "@prisma/client" in project.all_dependencies or "prisma" in project.all_dependencies
@@ -447,15 +444,16 @@ def _needs_package_manager(files: RepoFiles, project: NodeProject, process: Node
     return project.manager != "npm" and any(files.grep(call_pattern, project.root, SOURCE_SUFFIXES))
 
 
-def _needs_dev_dependencies(project: NodeProject, executable: str, start: str) -> bool:
-    """Return whether the start command, its migration step or the code needs a development dependency."""
+def _needs_dev_dependencies(project: NodeProject, executable: str, migration: str) -> bool:
+    """Return whether the start command, the migration, a setup script or the code needs a development dependency."""
     package = {"nest": "@nestjs/cli", "remix-serve": "@remix-run/serve"}.get(executable, executable)
     loaders = {"ts-node", "tsx", "tsconfig-paths", "@babel/register", "babel-register", "esm", "dotenv", "dotenv-cli"}
     uses_loader = bool(project.dev_dependencies & loaders) and executable == "node"
-    # The Prisma CLI generates the client on install and runs the migrations at startup.
+    # The Prisma CLI generates the client on install, and runs the migrations.
     uses_prisma = "prisma" in project.dev_dependencies
-    tool = next(iter(start.split()), "")
-    started = {package, f"{package}-cli", tool, f"{tool}-cli"} & project.dev_dependencies
+    setup = (text for name, text in project.scripts.items() if migration_commands.SETUP_SCRIPT.fullmatch(name))
+    tools = {package, *(word for text in (migration, *setup) for word in text.split()[:2])}
+    started = {*tools, *(f"{tool}-cli" for tool in tools)} & project.dev_dependencies
     return bool(started or project.runtime_dev_dependencies) or uses_loader or uses_prisma
 
 

@@ -120,7 +120,6 @@ class PhpDetector:
             uses_composer="composer.json" in file_names and not _has_vendored_packages(files, root, composer),
             assets=_asset_script(files, root),
             laravel=framework is not None and framework.name == "laravel",
-            migration_command=migration_commands.php_migration_command(files, root, dependencies),
             redirect_dir=find_landing_page_directory(files, root, document_root),
         )
         # The image omits the packages that Symfony's `dev` environment needs.
@@ -136,6 +135,7 @@ class PhpDetector:
             facts=code.facts,
             dependencies=dependencies,
             kind=_component_kind(framework, serves=serves, start=start),
+            migration_command=migration_commands.php_migration_command(files, root, dependencies),
             fixed_port=_configured_port(files, root) if serves else None,
             render_dockerfile=lambda port, env: generate_php_dockerfile(
                 replace(build, port=port, env={**fixed_env, **env})

@@ -481,7 +481,7 @@ def _build_options(
     in_package = project.packaged and (executable in project.scripts or f"/{process.file}".find("/src/") >= 0)
     return PythonBuild(
         version=project.version,
-        start=strip_package_manager_run(add_startup_steps(files, root, process, scan.modules, project.dependencies)),
+        start=strip_package_manager_run(add_startup_steps(files, root, process, scan.modules)),
         manager=project.manager,
         locked=project.is_locked,
         manifests=tuple(project.install_files),

@@ -178,7 +178,7 @@ def _django_process(
     # `collectstatic` may fail: the active settings can depend on the environment and lack `STATIC_ROOT`.
     static = "python manage.py collectstatic --noinput; " if _has_static_root(modules) else ""
     chdir = f"cd {inside} && " if inside else ""
-    start = f"{chdir}{static}python manage.py migrate --noinput && {command}"
+    start = f"{chdir}{static}{command}"
     return PythonProcess(
         start,
         "django",
@@ -218,24 +218,12 @@ def find_django_settings_module(files: RepoFiles, root: str, start: str) -> str 
 _SETTINGS_VARIANTS = ("production", "prod", "base", "common")
 
 
-def add_startup_steps(
-    files: RepoFiles, root: str, process: PythonProcess, modules: list[PythonModule], dependencies: Collection[str]
-) -> str:
-    """Return the start command with the migration step in front of a server.
-
-    A declared Django server, as in a Procfile, also gets `collectstatic`, which hosting platforms run implicitly.
-    """
-    is_known = _DJANGO_SERVER.search(process.start) and files.exists(join_path(root, "manage.py"))
-    if not process.listens or (process.framework == "django" and not is_known):
-        return process.start
-    start = migration_commands.prepend_migration(
-        process.start,
-        find_migration_command(files, root, process, dependencies) or _find_main_block_setup(files, root, process),
-        migration_commands.read_procfile_text(files, root),
-    )
-    if process.framework != "django" or "collectstatic" in start or not _has_static_root(modules):
-        return start
-    return f"python manage.py collectstatic --noinput; {start}"
+def add_startup_steps(files: RepoFiles, root: str, process: PythonProcess, modules: list[PythonModule]) -> str:
+    """Return the start command. A declared Django server gets `collectstatic`, which hosting platforms run for it."""
+    start = process.start
+    is_django = process.listens and process.framework == "django" and files.exists(join_path(root, "manage.py"))
+    is_needed = is_django and _DJANGO_SERVER.search(start) and "collectstatic" not in start
+    return f"python manage.py collectstatic --noinput; {start}" if is_needed and _has_static_root(modules) else start
 
 
 _DJANGO_SERVER = re.compile(r"\b(?:runserver|gunicorn|uvicorn|hypercorn|daphne|granian|waitress|uwsgi)")
@@ -285,9 +273,16 @@ def find_migration_command(files: RepoFiles, root: str, process: PythonProcess, 
     if not process.listens:
         return ""
     if process.framework != "django":
-        return migration_commands.python_migration_command(files, root, dependencies, process.start)
-    # No directory is given: a Dockerfile may copy a directory such as `src` to its working directory.
+        named = migration_commands.APP_OBJECT.search(process.start)
+        app = named[0] if named else strip_root_prefix(root, process.file) or _find_flask_app(files, root)
+        command = migration_commands.python_migration_command(files, root, dependencies, app)
+        return command or _find_main_block_setup(files, root, process)
     return "python manage.py migrate --noinput" if find_manage_script(files, root) else ""
+
+
+def _find_flask_app(files: RepoFiles, root: str) -> str:
+    """Return the file in which the `flask` command looks for the application by default, or an empty string."""
+    return next((name for name in ("wsgi.py", "app.py") if files.exists(join_path(root, name))), "")
 
 
 def _wsgi_package(files: RepoFiles, directory: str) -> str:

@@ -8,19 +8,16 @@ from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.repo_files import CachedRepoFiles
 
 
-def test_every_process_is_a_component_and_release_goes_first() -> None:
+def test_every_process_is_a_component_except_the_release_command() -> None:
     text = "# all of it\nweb: gunicorn app:app --port $PORT\nworker: celery -A app worker\nrelease: ./migrate\n???\n"
     declaration = ProcfileReader().read(CachedRepoFiles(InMemorySourceTree({"Procfile": text})))
     assert declaration is not None
-    assert [(c.name, c.facts["kind"], c.facts["start_command"]) for c in declaration.components] == [
+    *processes, release = declaration.components
+    assert [(c.name, c.facts["kind"], c.facts["start_command"]) for c in processes] == [
         ("web", "web", "gunicorn app:app --port $PORT"),
         ("worker", "worker", "celery -A app worker"),
-        ("release", "job", "./migrate"),
     ]
-    assert [(e.from_, e.to, e.condition) for e in declaration.edges] == [
-        ("web", "release", "completed"),
-        ("worker", "release", "completed"),
-    ]
+    assert (release.hint, release.facts) == (True, {"pre_deploy_command": "./migrate"})
     assert [(w.code, w.line) for w in declaration.warnings] == [("not-understood", 5)]
 
 

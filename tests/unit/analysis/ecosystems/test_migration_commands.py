@@ -1,45 +1,39 @@
-"""Detection of migration commands, and their place in the start command."""
+"""Detection of migration commands, and their place in the release phase."""
 
 import json
 import shlex
-import subprocess
-from pathlib import Path
 
 import pytest
 
-from iarnet.analysis.ecosystems.elixir import ElixirDetector
 from iarnet.analysis.ecosystems.go.detector import GoDetector
 from iarnet.analysis.ecosystems.node.detector import NodeDetector
-from iarnet.analysis.ecosystems.python.detector import PythonDetector
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.planning.release_phase import format_command
 from tests.unit.analysis.ecosystems.detection import detect
 
 SERVER = "const app = require('express')()\napp.listen(3000)\n"
 FLASK = "from flask import Flask\napp = Flask(__name__)\n"
 
 
-def node_start_command(*packages: str, scripts: dict[str, str] | None = None, **more: str) -> str:
-    """Return the start command in the generated Dockerfile of an Express project."""
+def node_migration(*packages: str, scripts: dict[str, str] | None = None) -> str:
     scripts = {"start": "node index.js"} | (scripts or {})
-    package = {"scripts": scripts, "dependencies": {"express": "4", **dict.fromkeys(packages, "1")}} | more
+    package = {"scripts": scripts, "dependencies": {"express": "4", **dict.fromkeys(packages, "1")}}
     files = {"package.json": json.dumps(package), "index.js": SERVER, "prisma/schema.prisma": "", "knexfile.js": ""}
-    files["drizzle.config.ts"] = ""
-    return dockerfile_command(
-        detect(NodeDetector(), files | {"migrations/1.js": "", "lib/db/meta/_journal.json": ""}).generated_dockerfile
-    )
+    files |= {"drizzle.config.ts": "", "migrations/1.js": "", "lib/db/meta/_journal.json": ""}
+    return find_migration(files)
 
 
-def python_start_command(*packages: str, start: str | None = None, **more: str) -> str:
+def python_migration(*packages: str, **more: str) -> str:
     files = {"requirements.txt": "\n".join(("flask", *packages)), "app.py": FLASK, "alembic.ini": ""}
-    return dockerfile_command(
-        detect(PythonDetector(), files | {"migrations/env.py": ""} | more, start=start).generated_dockerfile
-    )
+    return find_migration(files | {"migrations/env.py": ""} | more)
 
 
-def dockerfile_command(dockerfile: str | None) -> str:
-    words = json.loads((dockerfile or "").rpartition("CMD ")[2])
-    return words[-1] if words[0] == "/bin/sh" else " ".join(words)
+def find_migration(files: dict[str, str]) -> str:
+    """Return the migration command that runs by default. Only one component may have one."""
+    releases = [each.release for each in analyze(InMemorySourceTree(files)).components]
+    [command] = [each.migration for each in releases if each.migration and each.migrate != "never"] or [()]
+    return format_command(command)
 
 
 @pytest.mark.parametrize(
@@ -52,9 +46,9 @@ def dockerfile_command(dockerfile: str | None) -> str:
     ],
 )
 def test_node(package: str, step: str) -> None:
-    assert node_start_command(package) == f"{step} || exit; exec node index.js"
-    assert node_start_command() == "node index.js"
-    assert node_start_command(package, scripts={"postinstall": f"npx {step}"}) == "node index.js"
+    assert node_migration(package) == step
+    assert node_migration() == ""
+    assert node_migration(package, scripts={"postinstall": f"npx {step}"}) == ""
 
 
 @pytest.mark.parametrize(
@@ -66,24 +60,21 @@ def test_node(package: str, step: str) -> None:
         ("prisma db push", "true"),
     ],
 )
-def test_moves_migrations_from_the_build_to_startup(build: str, remaining: str) -> None:
-    """No database is reachable during the build, so the migration runs at startup instead."""
+def test_moves_migrations_from_the_build_to_the_release_phase(build: str, remaining: str) -> None:
+    """No database is reachable during the build."""
     package = {"scripts": {"start": "node index.js", "build": build}, "dependencies": {"express": "4", "prisma": "6"}}
     files = {"package.json": json.dumps(package), "index.js": SERVER, "prisma/schema.prisma": ""}
     dockerfile = detect(NodeDetector(), files).generated_dockerfile or ""
     changed = f"RUN npm pkg set {shlex.quote(f'scripts.build={remaining}')}\n"
     assert dockerfile.index("COPY . .") < dockerfile.index(changed) < dockerfile.index('"run", "build"')
-    assert dockerfile_command(dockerfile) == "prisma db push || exit; exec node index.js"
+    assert find_migration(files) == "prisma db push"
 
 
 def test_drizzle_without_migrations_pushes_the_schema() -> None:
     package = {"scripts": {"start": "node index.js"}, "dependencies": {"express": "4", "drizzle-kit": "1"}}
     files = {"package.json": json.dumps(package), "index.js": SERVER}
-    assert (
-        dockerfile_command(detect(NodeDetector(), {**files, "drizzle.config.ts": ""}).generated_dockerfile)
-        == "drizzle-kit push || exit; exec node index.js"
-    )
-    assert dockerfile_command(detect(NodeDetector(), files).generated_dockerfile) == "node index.js"
+    assert find_migration({**files, "drizzle.config.ts": ""}) == "drizzle-kit push"
+    assert find_migration(files) == ""
 
 
 def test_accepts_blank_start_command() -> None:
@@ -101,27 +92,21 @@ def test_prisma_with_migrations_and_a_custom_schema_path() -> None:
         "src/migrations/1/a.sql": "",
     }
     dockerfile = detect(NodeDetector(), files).generated_dockerfile or ""
-    assert dockerfile_command(dockerfile) == "prisma migrate deploy || exit; exec node index.js"
+    assert find_migration(files) == "prisma migrate deploy"
     assert "--omit=dev" not in dockerfile, "the Prisma CLI is a development dependency"
 
 
 def test_python() -> None:
-    serve = "exec gunicorn --bind 0.0.0.0:8000 app:app"
-    assert python_start_command("alembic") == f"alembic upgrade head || exit; {serve}"
-    assert python_start_command("flask-migrate", "alembic") == f"flask --app app:app db upgrade || exit; {serve}"
-    assert python_start_command("alembic", start="alembic upgrade head && gunicorn app:app").startswith(
-        "alembic upgrade head && "
-    )
-    assert python_start_command("alembic", Procfile="release: alembic upgrade head\nweb: x\n") == serve.removeprefix(
-        "exec "
-    )
-    assert "alembic" not in python_start_command("alembic", start="celery -A app worker")
+    assert python_migration("alembic") == "alembic upgrade head"
+    assert python_migration("flask-migrate", "alembic") == "flask --app app:app db upgrade"
+    assert python_migration("flask-migrate", Procfile="web: python app.py") == "flask --app app.py db upgrade"
+    assert python_migration("flask-migrate", Procfile="web: flask run") == "flask --app app.py db upgrade"
+    assert python_migration("alembic", Procfile="web: alembic upgrade head && gunicorn app:app") == ""
+    assert python_migration("alembic", Procfile="release: alembic upgrade head\nweb: x\n") == ""
+    assert python_migration("alembic", Procfile="worker: celery -A app worker\nweb: x") == "alembic upgrade head"
     script = {"scripts/prestart.sh": "alembic upgrade head\npython app/first_user.py\n"}
-    assert (
-        python_start_command("alembic", **script)
-        == f"bash -e scripts/prestart.sh || alembic upgrade head || exit; {serve}"
-    )
-    assert python_start_command("alembic", **{"prestart.sh": "echo\n"}) == f"alembic upgrade head || exit; {serve}"
+    assert python_migration("alembic", **script) == "bash -e scripts/prestart.sh || alembic upgrade head"
+    assert python_migration("alembic", **{"prestart.sh": "echo\n"}) == "alembic upgrade head"
 
 
 def test_enables_run_migrations_variable() -> None:
@@ -137,82 +122,68 @@ DJANGO = {
     "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
     "shop/wsgi.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
 }
-MIGRATE_PREFIX = "python manage.py migrate --noinput || exit; exec "
+MIGRATE = "python manage.py migrate --noinput"
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        "gunicorn shop.wsgi",
+        "python manage.py runserver 0.0.0.0:8000 --noreload",
+        "python manage.py collectstatic --noinput && gunicorn shop.wsgi",
+        "python manage.py makemigrations && gunicorn shop.wsgi",
+        "bash run.sh",
+    ],
+)
+def test_django_is_migrated_whatever_the_start_command_is(start: str) -> None:
+    assert find_migration(DJANGO | {"Procfile": f"web: {start}\n", "run.sh": "gunicorn shop.wsgi\n"}) == MIGRATE
 
 
 @pytest.mark.parametrize(
     ("dockerfile", "compose", "command"),
     [
-        ("CMD gunicorn shop.wsgi -b :$PORT", "", f"{MIGRATE_PREFIX}gunicorn shop.wsgi -b :$PORT"),
-        (
-            'CMD ["sleep", "9"]',
-            "command: python manage.py runserver 0:80",
-            f"{MIGRATE_PREFIX}python manage.py runserver 0:80",
-        ),
+        ("CMD gunicorn shop.wsgi -b :$PORT", "", MIGRATE),
+        ('CMD ["sleep", "9"]', "command: python manage.py runserver 0:80", MIGRATE),
         (
             "CMD gunicorn shop.wsgi",
             "command: python /code/manage.py runserver 0:80, volumes: ['.:/code']",
-            "python /code/manage.py migrate --noinput || exit; exec python /code/manage.py runserver 0:80",
+            "python /code/manage.py migrate --noinput",
         ),
-        (
-            "CMD uv run --no-dev gunicorn shop.wsgi",
-            "",
-            "uv run --no-dev python manage.py migrate --noinput || exit; exec uv run --no-dev gunicorn shop.wsgi",
-        ),
-        ('ENTRYPOINT ["/start.sh"]\nCMD gunicorn shop.wsgi', "", None),
-        ("CMD ./start.sh", "", None),
-        ("CMD python manage.py migrate && gunicorn shop.wsgi", "", None),
+        ("CMD uv run --no-dev gunicorn shop.wsgi", "", f"uv run --no-dev {MIGRATE}"),
+        ("CMD /opt/venv/bin/gunicorn shop.wsgi", "", f"export PATH=/opt/venv/bin:$PATH; {MIGRATE}"),
+        ('ENTRYPOINT ["/start.sh"]\nCMD gunicorn shop.wsgi', "", MIGRATE),
+        ("CMD ./start.sh", "", MIGRATE),
+        ("CMD python manage.py migrate && gunicorn shop.wsgi", "", ""),
     ],
 )
-def test_adds_migration_to_a_dockerfile_that_only_starts_the_server(
-    dockerfile: str, compose: str, command: str | None
-) -> None:
+def test_migration_follows_the_repositorys_dockerfile(dockerfile: str, compose: str, command: str) -> None:
     files = DJANGO | {"Dockerfile": f"FROM python\nCOPY . .\nEXPOSE 80\n{dockerfile}\n"}
     if compose:
         files["compose.yaml"] = f"services: {{web: {{build: ., ports: ['80'], {compose}}}}}"
-    (web,) = analyze(InMemorySourceTree(files)).components
-    assert (web.command or (None,))[-1] == command
-    assert web.health
-    assert web.health.start_period_s == 600
+    assert find_migration(files) == command
 
 
-def test_adds_migration_for_a_project_below_its_dockerfile() -> None:
-    image = "FROM python\nCOPY src .\nEXPOSE 80\nCMD gunicorn shop.wsgi\n"
-    files = {"requirements.txt": "django", "Dockerfile": image}
-    files |= {f"src/{path}": text for path, text in DJANGO.items() if path.endswith(".py")}
-    (web,) = analyze(InMemorySourceTree(files)).components
-    assert (web.command or ("",))[-1] == f"{MIGRATE_PREFIX}gunicorn shop.wsgi"
-
-
-def test_migration_waits_for_a_healthy_database() -> None:
-    depends_on = "depends_on: {db: {condition: service_started}}"
-    compose = f"services: {{web: {{build: ., ports: ['80'], {depends_on}}}, db: {{image: 'postgres:17'}}}}"
-    image = "FROM python\nCOPY . .\nCMD gunicorn shop.wsgi\n"
-    analysis = analyze(InMemorySourceTree(DJANGO | {"compose.yaml": compose, "Dockerfile": image}))
-    assert [(edge.from_, edge.to, edge.condition) for edge in analysis.edges] == [("web", "db", "healthy")]
-
-
-def test_quotes_factory_call_for_the_shell() -> None:
-    image = 'FROM python\nCOPY . .\nEXPOSE 80\nCMD ["gunicorn", "shop.app:create_app()"]\n'
-    files = {"requirements.txt": "flask\nalembic", "alembic.ini": "", "shop/app.py": "from flask import Flask\n"}
-    (web,) = analyze(InMemorySourceTree(files | {"Dockerfile": image})).components
-    assert (web.command or ("",))[-1] == "alembic upgrade head || exit; exec gunicorn 'shop.app:create_app()'"
+def test_migration_finds_a_project_below_the_root() -> None:
+    files = {f"src/{path}" if path.endswith(".py") else path: text for path, text in DJANGO.items()}
+    assert find_migration(files) == f"cd src && {MIGRATE}"
+    files["Dockerfile"] = "FROM python\nCOPY src .\nEXPOSE 80\nCMD gunicorn shop.wsgi\n"
+    assert find_migration(files) == f"[ -f manage.py ] || cd src || exit 127; {MIGRATE}"
 
 
 @pytest.mark.parametrize(
-    ("entry", "script", "migrated"),
+    ("script", "migrate", "keeps_entrypoint"),
     [
-        ("/bin/start", 'cp -r /a /b\nexec "$@"\n', True),
-        ("tini --", "", True),
-        ("/bin/start", './manage.py migrate\nexec "$@"\n', False),
-        ("/bin/start", 'if [ "$1" = web ]; then ./web; fi\nexec "$@"\n', False),
-        ("/bin/other", 'exec "$@"\n', False),
+        ('export A=b\nexec "$@"\n', "internal", True),
+        ('./manage.py migrate\nexec "$@"\n', "never", False),
+        ('if [ "$1" = web ]; then ./web; fi\nexec "$@"\n', "internal", False),
+        ("exec gunicorn shop.wsgi\n", "internal", False),
     ],
 )
-def test_adds_migration_only_with_a_pass_through_entrypoint(entry: str, script: str, *, migrated: bool) -> None:
-    image = f"FROM python\nCOPY . .\nEXPOSE 80\nENTRYPOINT {json.dumps(entry.split())}\nCMD gunicorn shop.wsgi\n"
-    (web,) = analyze(InMemorySourceTree(DJANGO | {"Dockerfile": image, "bin/start": script})).components
-    assert (web.command is not None) == migrated
+def test_keeps_only_a_pass_through_entrypoint(script: str, migrate: str, *, keeps_entrypoint: bool) -> None:
+    image = 'FROM python\nCOPY . .\nEXPOSE 80\nENTRYPOINT ["/bin/start"]\nCMD gunicorn shop.wsgi\n'
+    files = DJANGO | {"Dockerfile": image, "bin/start": f"#!/bin/sh\n{script}"}
+    (web,) = analyze(InMemorySourceTree(files)).components
+    assert (web.release.migrate, web.release.keeps_entrypoint) == (migrate, keeps_entrypoint)
 
 
 @pytest.mark.parametrize(
@@ -225,22 +196,16 @@ def test_adds_migration_only_with_a_pass_through_entrypoint(entry: str, script: 
 )
 def test_skips_migration_that_another_component_runs(services: str) -> None:
     files = DJANGO | {"Dockerfile": "FROM python\nCMD gunicorn shop.wsgi\n", "compose.yaml": f"services: {services}"}
-    assert not next(one for one in analyze(InMemorySourceTree(files)).components if one.name == "web").command
+    assert find_migration(files) == ""
 
 
 def test_rails_gets_db_prepare_and_a_secret_key() -> None:
     files = {"Gemfile": "gem 'rails'", "config.ru": "run Rails.application", "db/schema.rb": ""}
     (web,) = analyze(InMemorySourceTree(files)).components
-    assert web.build
-    assert "bundle exec rails db:prepare || exit; exec bundle exec rails server" in (
-        web.build.dockerfile_inline or ""
-    )
+    assert find_migration(files) == "bundle exec rails db:prepare"
     key = next(one for one in web.env if one.name == "SECRET_KEY_BASE")
     assert (key.value, key.secret) == ("{secret}{secret}", "keys/secret-key-base"), "Phoenix requires 64 characters"
-    with_release = analyze(
-        InMemorySourceTree({**files, "Procfile": "web: puma\nrelease: rails db:migrate\n"})
-    ).components
-    assert not any("db:prepare" in (one.build.dockerfile_inline or "") for one in with_release if one.build)
+    assert find_migration({**files, "Procfile": "web: puma\nrelease: rails db:migrate\n"}) == ""
 
 
 def test_symfony_runs_in_production_mode_with_migrations() -> None:
@@ -252,9 +217,7 @@ def test_symfony_runs_in_production_mode_with_migrations() -> None:
     assert values["APP_SECRET"] == "{secret}"
     assert web.build
     assert 'ENV APP_ENV="prod"' in (web.build.dockerfile_inline or "")
-    assert "php bin/console doctrine:migrations:migrate --no-interaction || exit; exec apache2" in (
-        web.build.dockerfile_inline or ""
-    )
+    assert find_migration(files) == "php bin/console doctrine:migrations:migrate --no-interaction"
 
 
 def test_elixir() -> None:
@@ -264,23 +227,10 @@ def test_elixir() -> None:
         "lib/shop/repo.ex": "defmodule Shop.Repo do\n",
     }
     migrations = {"priv/repo/migrations/1_make.exs": ""}
-    assert dockerfile_command(detect(ElixirDetector(), files).generated_dockerfile) == "./bin/shop start"
-    step, _, start = dockerfile_command(detect(ElixirDetector(), files | migrations).generated_dockerfile).partition(
-        "; exec "
-    )
     up = "Ecto.Migrator.with_repo(Shop.Repo, &Ecto.Migrator.run(&1, :up, all: true))"
-    assert (step, start) == (
-        f"./bin/shop eval 'Application.load(:shop); {{:ok, _, _}} = {up}' || exit",
-        "./bin/shop start",
-    )
-    assert (
-        dockerfile_command(
-            detect(
-                ElixirDetector(), files | migrations | {"Procfile": "release: bin/shop eval Shop.migrate"}
-            ).generated_dockerfile
-        )
-        == "./bin/shop start"
-    )
+    assert find_migration(files) == ""
+    assert find_migration(files | migrations) == f"./bin/shop eval 'Application.load(:shop); {{:ok, _, _}} = {up}'"
+    assert find_migration(files | migrations | {"Procfile": "release: bin/shop eval Shop.migrate"}) == ""
 
 
 def test_django_start_script_is_left_unchanged() -> None:
@@ -293,95 +243,4 @@ def test_own_dockerfile_finds_migration_tool_in_node_modules() -> None:
     manifest = {"dependencies": {"express": "4", "sequelize": "6"}, "devDependencies": {"sequelize-cli": "6"}}
     files = {"package.json": json.dumps(manifest), "index.js": "require('express')().listen(80)"}
     files |= {"Dockerfile": "FROM node:20\nCOPY . .\nEXPOSE 80\nCMD node index.js\n", "migrations/1.js": ""}
-    (api,) = analyze(InMemorySourceTree(files)).components
-    assert (api.command or (None,))[
-        -1
-    ] == "PATH=$PWD/node_modules/.bin:$PATH sequelize db:migrate || exit; exec node index.js"
-
-
-ALEMBIC = {"requirements.txt": "flask\nalembic\ngunicorn\n", "app.py": FLASK, "alembic.ini": ""}
-PRISMA = {
-    "package.json": json.dumps(
-        {"scripts": {"start": "node index.js"}, "dependencies": {"express": "4", "prisma": "6"}}
-    ),
-    "index.js": SERVER,
-    "prisma/schema.prisma": "",
-}
-LARAVEL = {
-    "composer.json": json.dumps({"require": {"laravel/framework": "^11"}}),
-    "artisan": "",
-    "public/index.php": "<?php",
-    "database/migrations/1.php": "<?php",
-}
-SYMFONY = {
-    "composer.json": json.dumps(
-        {"require": {"symfony/framework-bundle": "7", "doctrine/doctrine-migrations-bundle": "3"}}
-    ),
-    "public/index.php": "<?php",
-    "migrations/1.php": "<?php",
-}
-FLASK_MIGRATE = {"requirements.txt": "flask\nflask-migrate\ngunicorn\n", "app.py": FLASK, "migrations/env.py": ""}
-DJANGO = {
-    "requirements.txt": "django\ngunicorn\n",
-    "manage.py": "import os\nos.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')\n",
-    "shop/settings.py": "STATIC_ROOT = 'static'\n",
-    "shop/wsgi.py": "",
-}
-RAILS = {"Gemfile": "gem 'rails'", "config.ru": "run Rails.application", "db/schema.rb": ""}
-PHOENIX = {
-    "mix.exs": 'def project, do: [app: :shop]\n{:phoenix, "1"},\n',
-    "lib/shop/repo.ex": "defmodule Shop.Repo do\n",
-    "priv/repo/migrations/1_make.exs": "",
-}
-
-
-def express_project(package: str, file: str) -> dict[str, str]:
-    manifest = {"scripts": {"start": "node index.js"}, "dependencies": {"express": "4", package: "1"}}
-    return {"package.json": json.dumps(manifest), "index.js": SERVER, file: ""}
-
-
-OWN_DOCKERFILE = 'FROM python:3.12\nCOPY . .\nEXPOSE 8000\nCMD ["gunicorn", "app:app"]\n'
-
-
-# Each project, with the start of its migration command and of its server command.
-MIGRATING_PROJECTS = {
-    "alembic": (ALEMBIC, "alembic", "gunicorn"),
-    "own-dockerfile": (ALEMBIC | {"Dockerfile": OWN_DOCKERFILE}, "alembic", "gunicorn"),
-    "compound-command": (ALEMBIC | {"Procfile": "web: true; gunicorn app:app\n"}, "alembic", "gunicorn"),
-    "prestart-script": (ALEMBIC | {"prestart.sh": "alembic upgrade head\ntrue\n"}, "alembic", "gunicorn"),
-    "prestart-data-migration": (
-        ALEMBIC | {"prestart.sh": "alembic upgrade head\npython migrate_orders.py\n"},
-        "python migrate_orders.py",
-        "gunicorn",
-    ),
-    "flask-migrate": (FLASK_MIGRATE, "flask", "gunicorn"),
-    "django": (DJANGO, "python manage.py migrate", "gunicorn"),
-    "django-procfile": (DJANGO | {"Procfile": "web: gunicorn shop.wsgi\n"}, "python manage.py migrate", "gunicorn"),
-    "django-own-dockerfile": (DJANGO | {"Dockerfile": OWN_DOCKERFILE}, "python manage.py migrate", "gunicorn"),
-    "prisma": (PRISMA, "prisma", "node"),
-    "knex": (express_project("knex", "knexfile.js"), "knex", "node"),
-    "sequelize": (express_project("sequelize-cli", "migrations/1.js"), "sequelize", "node"),
-    "drizzle": (express_project("drizzle-kit", "drizzle.config.ts"), "drizzle-kit", "node"),
-    "laravel": (LARAVEL, "php artisan migrate", "apache2-foreground"),
-    "doctrine": (SYMFONY, "php bin/console doctrine", "apache2-foreground"),
-    "rails": (RAILS, "bundle exec rails db:prepare", "bundle exec rails server"),
-    "ecto": (PHOENIX, "shop eval", "shop start"),
-}
-
-
-@pytest.mark.parametrize("status", [0, 3])
-@pytest.mark.parametrize("project", MIGRATING_PROJECTS)
-def test_server_starts_only_after_a_successful_migration(project: str, status: int, tmp_path: Path) -> None:
-    files, migration, server = MIGRATING_PROJECTS[project]
-    [web] = [c for c in analyze(InMemorySourceTree(files)).components if c.build]
-    assert web.build
-    command = web.command or json.loads((web.build.dockerfile_inline or "").rpartition("\nCMD ")[2])
-    stub = f'#!/bin/sh\ncase "${{0##*/}} $*" in "{migration}"*) exit {status};; "{server}"*) echo serving;; esac\n'
-    (tmp_path / "bin").mkdir()
-    for program in {"alembic", migration.split()[0], server.split()[0]}:
-        (tmp_path / "bin" / program).write_text(stub)
-        (tmp_path / "bin" / program).chmod(0o755)
-    (tmp_path / "prestart.sh").write_text(files.get("prestart.sh", ""))
-    env = {"PATH": f"{tmp_path}/bin:/usr/bin:/bin"}
-    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stdout) == (status, "" if status else "serving\n")
+    assert find_migration(files) == "PATH=$PWD/node_modules/.bin:$PATH sequelize db:migrate"

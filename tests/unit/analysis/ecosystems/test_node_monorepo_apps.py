@@ -129,16 +129,14 @@ SHOP = {
     [({}, "prisma db push"), ({"packages/db/prisma/migrations/1/migration.sql": ""}, "prisma migrate deploy")],
 )
 def test_prisma_migrations_run_in_the_library_with_the_schema(more: dict[str, str], command: str) -> None:
-    dockerfile = detect(NodeDetector(), SHOP | more, "apps/api").generated_dockerfile or ""
-    assert f'"env -C ../../packages/db npx {command} || exit; exec node index.js"' in dockerfile
+    profile = detect(NodeDetector(), SHOP | more, "apps/api")
+    assert profile.migration_command == f"env -C ../../packages/db npx {command}"
 
 
 def test_drizzle_migrations_run_in_the_library_with_the_schema() -> None:
     files = {path: text for path, text in SHOP.items() if "prisma" not in path}
-    dockerfile = (
-        detect(NodeDetector(), files | {"packages/db/drizzle.config.ts": ""}, "apps/api").generated_dockerfile or ""
-    )
-    assert '"env -C ../../packages/db npx drizzle-kit push || exit; exec node index.js"' in dockerfile
+    profile = detect(NodeDetector(), files | {"packages/db/drizzle.config.ts": ""}, "apps/api")
+    assert profile.migration_command == "env -C ../../packages/db npx drizzle-kit push"
 
 
 def test_command_that_starts_all_members_is_not_a_component() -> None:

@@ -143,10 +143,8 @@ def django(settings: str = "", **more: str) -> dict[str, str]:
 def test_django_migrates_and_then_serves() -> None:
     profile = detect(DETECTOR, django())
     assert profile.framework == "django"
-    assert profile.start_command == (
-        "python manage.py migrate --noinput && gunicorn --bind 0.0.0.0:8000 shop.wsgi:application"
-    )
-    assert "&& exec gunicorn" in (profile.generated_dockerfile or "")
+    assert profile.migration_command == "python manage.py migrate --noinput"
+    assert profile.start_command == "gunicorn --bind 0.0.0.0:8000 shop.wsgi:application"
     assert evidence_for(profile, "framework") == ("django", "manage.py", 3)
 
 
@@ -167,14 +165,10 @@ def test_django_runs_collectstatic_with_static_root() -> None:
     assert (profile.start_command or "").startswith("python manage.py collectstatic --noinput; ")
 
 
-def test_declared_django_server_gets_collectstatic_and_migrate() -> None:
+def test_declared_django_server_gets_collectstatic() -> None:
     static = django("STATIC_ROOT = 'x'\n")
-    steps = "python manage.py collectstatic --noinput; python manage.py migrate --noinput || exit"
-    both = f'"{steps}; exec gunicorn shop.wsgi"'
-    assert both in (detect(DETECTOR, static, start="gunicorn shop.wsgi").generated_dockerfile or "")
-    with_release = static | {"Procfile": "# migrate\nrelease: ./manage.py migrate\nweb: gunicorn shop.wsgi\n"}
     assert '"python manage.py collectstatic --noinput; exec gunicorn shop.wsgi"' in (
-        detect(DETECTOR, with_release, start="gunicorn shop.wsgi").generated_dockerfile or ""
+        detect(DETECTOR, static, start="gunicorn shop.wsgi").generated_dockerfile or ""
     )
     assert "manage.py" not in (detect(DETECTOR, static, start="celery -A shop worker").generated_dockerfile or "")
 

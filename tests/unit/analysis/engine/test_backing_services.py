@@ -371,7 +371,7 @@ services:
         "keys/app-key",
     )
     assert shop.build
-    assert "php artisan migrate --force || exit; exec apache2-foreground" in (shop.build.dockerfile_inline or "")
+    assert shop.release.migration == ("php", "artisan", "migrate", "--force")
     assert (queue.kind, queue.ports) == ("worker", ())
     assert mail.health
     assert (mail.health.type, mail.health.port) == ("http", 8025)

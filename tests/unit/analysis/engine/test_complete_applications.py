@@ -27,13 +27,6 @@ def list_warnings(analysis: Analysis) -> list[str]:
     return sorted(each.code for each in analysis.warnings if each.severity == "warning")
 
 
-@pytest.mark.parametrize("command", ["runserver 0.0.0.0:8000", "collectstatic && gunicorn lab.wsgi"])
-def test_a_procfile_that_calls_manage_py_keeps_the_migrations(command: str) -> None:
-    assert "manage.py migrate" in get_dockerfile(
-        analyze_django(more={"Procfile": f"web: python manage.py {command}"})
-    )
-
-
 def test_channels_behind_a_declared_wsgi_server_gets_a_warning() -> None:
     found = analyze_django(more={"Procfile": "web: gunicorn lab.wsgi"}, needs="channels")
     assert list_warnings(found) == ["no-websockets"]
@@ -42,7 +35,7 @@ def test_channels_behind_a_declared_wsgi_server_gets_a_warning() -> None:
 def test_channels_gets_its_router_and_redis() -> None:
     settings = "ASGI_APPLICATION = 'lab.routing.application'\nLAYER = {'hosts': [('127.0.0.1', 6379)]}\n"
     dockerfile = get_dockerfile(analyze_django(settings, needs="channels\nchannels_redis"))
-    for expected in ("8000 lab.routing:application", "/redis', 6379/", 'DJANGO_SETTINGS_MODULE="lab.settings"'):
+    for expected in ("lab.routing:application", "/redis', 6379/", 'DJANGO_SETTINGS_MODULE="lab.settings"'):
         assert expected in dockerfile
 
 

@@ -209,13 +209,12 @@ def test_a_procfile_application() -> None:
     assert [(c.name, c.kind) for c in analysis.components] == [
         ("web", "web"),
         ("worker", "worker"),
-        ("release", "job"),
         ("redis", "cache"),
     ]
     web = get_component(analysis, "web")
     assert web.port is not None
     assert env(web)["PORT"] == (str(web.port.port), None)
-    assert ("web", "release", "order", "completed") in edges(analysis)
+    assert {c.name: c.release.command for c in analysis.components if c.release.command} == {"web": ("./migrate",)}
     assert ("worker", "redis", "cache", "healthy") in edges(analysis)
     worker = get_component(analysis, "worker")
     assert (worker.ports, worker.health) == ((), HealthCheck(type="none"))

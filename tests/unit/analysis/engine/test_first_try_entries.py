@@ -311,7 +311,7 @@ def test_main_block_that_only_creates_tables_runs_before_gunicorn(block: str, is
     assert component.build
     dockerfile = component.build.dockerfile_inline or ""
     assert "gunicorn" in dockerfile
-    assert ("FLASK_RUN_FROM_CLI=true python app.py" in dockerfile) is is_run
+    assert ("FLASK_RUN_FROM_CLI=true python app.py" in component.release.migration) is is_run
 
 
 def test_flask_socketio_is_served_with_threads() -> None:

@@ -105,7 +105,7 @@ def test_workers_share_the_volume() -> None:
     files = {**RAILS, "Procfile": "web: bundle exec puma\njobs: bundle exec sidekiq\nrelease: bin/rails db:migrate\n"}
     analysis = analyze(InMemorySourceTree(files))
     found = {c.name: [(volume.path, volume.owner_component) for volume in c.volumes] for c in analysis.components}
-    assert found == {"web": [("/app/storage", None)], "jobs": [("/app/storage", "web")], "release": []}
+    assert found == {"web": [("/app/storage", None)], "jobs": [("/app/storage", "web")]}
     assert ("jobs", "web", "volume") in [(edge.from_, edge.to, edge.type) for edge in analysis.edges]
 
 

@@ -15,6 +15,7 @@ from iarnet.models.component import (
 from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
 from iarnet.models.edge import Edge
 from iarnet.models.job import JobSchedule
+from iarnet.models.release_phase import ReleasePhase
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.rollout_strategy import RolloutStrategy
 from iarnet.models.source_rewrite import SourceRewrite
@@ -38,6 +39,9 @@ API = Component(
     entrypoint=(),
     command=("serve", ""),
     start_command="serve",
+    release=ReleasePhase(
+        migration=("a",), migrate="always", command=("b", ""), setup=("c",), suggestions=("d",), keeps_entrypoint=True
+    ),
     ports=(Port(port=80, publish="prefer", host_port=8080, host_ip="127.0.0.1"), Port(port=53, protocol="udp")),
     env=(
         EnvVar(name="EMPTY", value=""),

@@ -1,0 +1,134 @@
+"""The containers of a release phase. Each takes the name, lease and record of the instance that follows it."""
+
+import tarfile
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass
+from posixpath import dirname
+from tempfile import TemporaryFile
+
+from activities.startup.failure_logs import attach_failure_logs
+from activities.startup.readiness import wait_for_instance
+from iarnet.errors import InstanceExited, NotReady
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.plan import WARNING_PREFIX
+from iarnet.models.release_phase import ReleaseStep, format_history_key
+from iarnet.models.resources import MIB
+from iarnet.models.written_files import FileQuery
+from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
+from iarnet.planning.release_phase import describe_step
+from iarnet.providers.base import Provider
+from iarnet.providers.capabilities import get_written_files
+from iarnet.store.base import Store
+
+_COMMAND_NOT_FOUND = 127
+_SQLITE_HEADER = b"SQLite format 3\0"
+"""The first bytes of a database file (https://www.sqlite.org/fileformat.html)."""
+_MAX_SCANNED_BYTES = 64 * MIB
+
+
+@dataclass(frozen=True)
+class ReleaseRunner:
+    """Runs release steps on a provider, in place of the instance `spec`, which starts afterward."""
+
+    store: Store
+    provider: Provider
+    spec: InstanceSpec
+    expect_events: ExpectEvents
+    prepare_start: Callable[[Provider, InstanceSpec], Awaitable[None]]
+
+    async def run(self, steps: Sequence[ReleaseStep]) -> list[str]:
+        """Run the steps that have not completed, in order, and return notes for the user. Idempotent.
+
+        Raises:
+            InstanceExited: A command failed, or wrote its database outside the volumes. Its container stays.
+            NotReady: A command did not complete in time.
+        """
+        name, notes = self.spec.name, []
+        if not steps or ((found := await self.provider.inspect(name)) and found.spec_hash == self.spec.spec_hash):
+            return []
+        for step in steps:
+            job, key = self._build_job(step), format_history_key(self.spec.component, step.kind)
+            history = (await self.store.apps.get(job.app)).completed_jobs.get(key)
+            events = EXPECTED_DEPLOY_EVENTS | EXPECTED_REMOVE_EVENTS
+            async with self.expect_events(self.provider.info.id, name, events):
+                if not (history and step.version in history.completed):
+                    await self.store.apps.record_job(job.app, key, step.version, is_complete=False)
+                    notes += await self._complete(job, step)
+                    await self.store.apps.record_job(job.app, key, step.version, is_complete=True)
+                if (found := await self.provider.inspect(name)) and found.spec_hash == job.spec_hash:
+                    await self.provider.remove(name, job.epoch)
+        return notes
+
+    def _build_job(self, step: ReleaseStep) -> InstanceSpec:
+        """Return a copy of the instance that gets no traffic and has no health check."""
+        changes = {
+            "kind": "job",
+            "entrypoint": self.spec.entrypoint if step.keeps_entrypoint else (),
+            "command": step.command,
+            "ports": (),
+            "aliases": (),
+            "health": None,
+            "container": self.spec.container.model_copy(update={"tty": False, "stdin": False}),
+        }
+        return self.spec.model_copy(update=changes)
+
+    async def _complete(self, job: InstanceSpec, step: ReleaseStep) -> list[str]:
+        key = f"{job.component}.{'setup' if step.kind == 'setup' else 'release'}_command"
+        try:
+            started = await self.provider.deploy(job)
+            await wait_for_instance(self.provider, job, "completed", started, self.prepare_start)
+        except (InstanceExited, NotReady) as error:
+            exited = await self.provider.inspect(job.name)
+            if step.kind == "migration" and exited and exited.exit_code == _COMMAND_NOT_FOUND:
+                return [
+                    f"{WARNING_PREFIX}the image of {job.component} cannot run {describe_step(step)}, so pending "
+                    f"migrations are not applied. Add the tool to the image, or run `iarnet deploy {job.app} --set "
+                    f"{key}=COMMAND`."
+                ]
+            outcome = exited.exit_description if exited and exited.state == "exited" else "did not complete"
+            error.message = f"{job.component} was not started, because {describe_step(step)} {outcome}."
+            change = f"To change the command: `iarnet retry {job.app} --set {key}=…`, where `none` turns it off."
+            error.hint = f"{error.hint} {change}".strip()
+            await attach_failure_logs(error, self.provider, job)
+            raise
+        await self._require_database_on_volume(job, step)
+        return []
+
+    async def _require_database_on_volume(self, job: InstanceSpec, step: ReleaseStep) -> None:
+        """Have the change add a volume for a SQLite file that would disappear with the container."""
+        if not (path := await self._find_sqlite_file(job.name)):
+            return
+        key, directory = f"{job.component}.volumes.sqlite", dirname(path)
+        error = InstanceExited(
+            f"{job.component} was not started, because {describe_step(step)} wrote the database {path}, which is not "
+            "in a volume.",
+            component=job.component,
+            where=path,
+            hint=f"Run `iarnet deploy {job.app} --set {key}={directory}`."
+            if directory != "/"
+            else "Keep the database in a directory, for example by setting WORKDIR in the Dockerfile.",
+        )
+        error.observed = {key: directory} if directory != "/" else {}
+        raise error
+
+    async def _find_sqlite_file(self, name: str) -> str:
+        files = get_written_files(self.provider)
+        scan = await files.scan_files(name, FileQuery()) if files else None
+        if not (files and scan and scan.directories) or scan.size_bytes > _MAX_SCANNED_BYTES:
+            return ""
+        with TemporaryFile() as spool:
+            async with aclosing(files.export_files(name)) as chunks:
+                async for chunk in chunks:
+                    if spool.tell() > 2 * _MAX_SCANNED_BYTES:  # the size may come from a peer
+                        return ""
+                    spool.write(chunk)
+            spool.seek(0)
+            try:
+                with tarfile.open(fileobj=spool, mode="r:") as archive:
+                    for member in (each for each in archive if each.isfile()):
+                        if (file := archive.extractfile(member)) and file.read(len(_SQLITE_HEADER)) == _SQLITE_HEADER:
+                            return f"/{member.name.removeprefix('./')}"
+            except tarfile.TarError:
+                return ""
+        return ""

@@ -1,0 +1,142 @@
+"""Migrations, release commands and setup commands run when they are due, and only then."""
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from tests.support.node.command_line import CommandResult
+from tests.support.node.harness import HTTP, NodeProcess
+from tests.support.node.repository import repository
+from tests.support.release_phase import check_release_phase
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+
+_MANAGE = """
+import os, sys
+from django.core.management import execute_from_command_line
+
+os.environ.setdefault("DJANGO_SETTINGS_MODULE", "lab.settings")
+execute_from_command_line(sys.argv)
+"""
+_SETTINGS = """
+import os
+import dj_database_url
+
+SECRET_KEY = os.environ["SECRET_KEY"]
+ALLOWED_HOSTS = ["*"]
+ROOT_URLCONF = "lab.urls"
+INSTALLED_APPS = ["django.contrib.contenttypes", "django.contrib.auth", "lab"]
+DATABASES = {"default": dj_database_url.parse(os.environ["DATABASE_URL"])}
+"""
+_URLS = """
+from django.contrib.auth.models import Group
+from django.http import HttpResponse
+from django.urls import path
+
+urlpatterns = [path("", lambda _: HttpResponse("up")), path("runs", lambda _: HttpResponse(Group.objects.count()))]
+"""
+_COUNTING_MIGRATE = """
+import uuid
+from django.contrib.auth.models import Group
+from django.core.management.commands import migrate
+
+class Command(migrate.Command):
+    def handle(self, *args, **options):
+        super().handle(*args, **options)
+        Group.objects.create(name=uuid.uuid4().hex)
+"""
+_FLASK = """
+import sqlite3
+from flask import Flask
+
+app = Flask(__name__)
+
+def connect():
+    return sqlite3.connect("samples.store", isolation_level=None)
+
+@app.cli.command("prepare")
+def prepare():
+    connect().executescript("drop table if exists samples; create table samples (label text)")
+
+@app.get("/")
+def count():
+    return str(connect().execute("select count(*) from samples").fetchone()[0])
+
+@app.post("/")
+def add():
+    connect().execute("insert into samples values ('a')")
+    return ""
+"""
+
+
+def find_remedy(result: CommandResult, key: str) -> list[str]:
+    """Return the arguments of the printed command that sets `key`."""
+    return shlex.split(re.findall(rf"`iarnet ([^`]*{key}=[^`]*)`", result.out + result.err)[0])
+
+
+def test_commands_run_once_and_never_on_a_rollback(running: NodeProcess, repositories: Path) -> None:
+    check_release_phase(running.cli, repositories / "released")
+
+
+@pytest.mark.slow
+def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProcess, repositories: Path) -> None:
+    def count_runs() -> str:
+        return HTTP.get(f"{running.address('lab', 'web')}/runs").text
+
+    source = repository(
+        repositories / "lab",
+        Procfile="web: python manage.py runserver 0.0.0.0:8000 --noreload\n",
+        requirements_DOT_txt="django>=5.2,<5.3\ndj-database-url\npsycopg[binary]\n",
+        manage_DOT_py=_MANAGE,
+        lab__settings_DOT_py=_SETTINGS,
+        lab__urls_DOT_py=_URLS,
+        lab__management__commands__migrate_DOT_py=_COUNTING_MIGRATE,
+    )
+    running.ok("deploy", source.url, "--name", "lab", "--set", "web.replicas=2", "--set", "web.stop_grace_period=0s")
+    assert count_runs() == "1"
+    assert {each["restarts"] for each in running.api("GET", "/api/v1/apps/lab").json()["components"]} == {0}
+    source.write("lab/views.py", "").commit()
+    running.ok("deploy", "lab")
+    assert count_runs() == "2"
+    running.ok("rollback", "lab")
+    running.ok("scale", "-a", "lab", "web=1")
+    assert count_runs() == "2"
+
+    serving = running.instances("lab")
+    source.write("lab/migrations/__init__.py", "").write(
+        "lab/migrations/0001_a.py", "raise OSError('no way')"
+    ).commit()
+    failed = running.cli("deploy", "lab")
+    assert failed.code != 0
+    assert "OSError: no way" in failed.err
+    assert (running.instances("lab"), count_runs()) == (serving, "2")
+
+    source.write("lab/migrations/0001_a.py", "from django.db.migrations import Migration").commit()
+    external = running.ok("deploy", "lab", "--set", "web.env.DATABASE_URL=postgres://lab@db.invalid/lab")
+    consented = running.cli(*find_remedy(external, "release_command"))
+    assert consented.code != 0
+    assert "its migration command" in consented.err
+    assert "db.invalid" in consented.err
+
+
+@pytest.mark.slow
+def test_failure_offers_the_documented_setup_command(running: NodeProcess, repositories: Path) -> None:
+    """The analysis does not recognize the SQLite file by its name, so the release phase has to find it."""
+    source = repository(
+        repositories / "samples",
+        requirements_DOT_txt="flask\n",
+        app_DOT_py=_FLASK,
+        README_DOT_md="```sh\npip install -r requirements.txt\nflask prepare\nflask run\n```\n",
+    )
+    failed = running.cli("deploy", source.url, "--name", "samples")
+    assert failed.code != 0
+    running.ok(
+        *find_remedy(CommandResult(failed.code, "", failed.err.rpartition("server errors")[2]), "setup_command")
+    )
+    url = running.address("samples")
+    HTTP.post(url).raise_for_status()
+    source.write("version.py", "").commit()
+    running.ok("deploy", "samples")
+    assert HTTP.get(url).text == "1"
