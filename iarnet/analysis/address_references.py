@@ -77,7 +77,7 @@ DEV_SERVER_CONFIG = re.compile(
 
 def _component_urls(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -> Iterator[GrepMatch]:
     for match in _grep_urls(files, draft.root or "."):
-        parts = match.path.split("/")
+        parts = match.local_path.split("/")
         if (
             _SKIPPED_DIRS.isdisjoint(parts)
             and parts[-1] not in _LOCK_FILES

@@ -88,12 +88,17 @@ class RepoFiles(Protocol):
 
 @dataclass(frozen=True)
 class GrepMatch:
-    """One match of a search in the repository. `line` is 1-based and `text` is the whole line."""
+    """One match of a search in the repository. `line` is 1-based and `text` is the whole line.
+
+    `local_path` is relative to the searched directory. Use it to recognize tests and examples, so that the name
+    of the project's own directory does not count.
+    """
 
     path: str
     line: int
     text: str
     groups: tuple[str, ...] = ()
+    local_path: str = ""
 
 
 @dataclass(frozen=True)

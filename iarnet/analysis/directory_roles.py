@@ -1,6 +1,7 @@
 """Classification of directories: project roots, and auxiliary directories such as tests, examples and tools."""
 
 import re
+from posixpath import commonpath, dirname
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import split_into_word_set
@@ -54,6 +55,13 @@ def _is_test_name(part: str) -> bool:
 
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+")
+
+
+def find_shared_directory(files: RepoFiles) -> str:
+    """Return the deepest directory that holds every project manifest, or `""` for the repository's root."""
+    return files.memoize(
+        "shared directory", lambda: commonpath([*map(dirname, find_manifests(files, ".", 12))] or [""])
+    )
 
 
 def has_manifest(files: RepoFiles, directory: str) -> bool:

@@ -1,7 +1,7 @@
 """Identification of the project that a component's image contains, and of its source directory."""
 
 import re
-from posixpath import basename, dirname, join, normpath
+from posixpath import basename, dirname, join, normpath, relpath
 
 from iarnet.analysis import backing_services
 from iarnet.analysis.app_draft import ComponentDraft
@@ -41,7 +41,7 @@ def detect_project_built_into_image(
     if not directories or (profile and default_profile and default_profile.runnable):
         return profile
     command_words = set(re.split(r"[^\w.-]+", start or ""))
-    directories = [directory for directory in directories if not is_auxiliary_dir(directory)]
+    directories = [directory for directory in directories if not is_auxiliary_dir(relpath(directory, root))]
     named = [
         directory
         for directory in directories

@@ -3,6 +3,7 @@
 import posixpath
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from posixpath import basename, dirname
 
@@ -15,7 +16,13 @@ from iarnet.analysis.component_names import make_unique_name, name_from_director
 from iarnet.analysis.declaration_merge import read_declaration, to_component_draft, to_edge_evidence
 from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alias
 from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, list_copied_paths
-from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
+from iarnet.analysis.directory_roles import (
+    DEPLOYMENT_DIRS,
+    find_manifests,
+    find_shared_directory,
+    has_manifest,
+    rank_auxiliary_dir,
+)
 from iarnet.analysis.ecosystems.local_packages import find_local_packages
 from iarnet.analysis.ecosystems.manifests import join_path, read_json
 from iarnet.analysis.ecosystems.python.module_names import find_manage_script
@@ -157,10 +164,11 @@ def discover_projects(
         path: directory for path, directory in _candidate_directories(files).items() if not _is_declared(app, path)
     }
     edges = _assign_declarations(files, readers, directories, app)
+    ranks = {path: _rank_directory(files, detect_project, path) for path in directories}
     for rank in range(3):
         roots = _choose_roots(
             files,
-            {path: directories[path] for path in directories if rank_auxiliary_dir(path) == rank},
+            {path: directories[path] for path in directories if ranks[path] == rank},
             detect_project,
         )
         declared = [*app.drafts, *(to_component_draft(c, "") for root in roots for c in root.dockerfiles)]
@@ -172,6 +180,18 @@ def discover_projects(
             break
     names = app.names()
     app.edges += [edge for edge in edges if edge.from_ in names and edge.to in names]
+
+
+def _rank_directory(files: RepoFiles, detect_project: ProjectDetector, path: str) -> int:
+    """Return `rank_auxiliary_dir`, except that a workspace's server or worker may have a name such as `demo`."""
+    rank = rank_auxiliary_dir(path)
+    if rank != 1 or rank_auxiliary_dir(dirname(path)) or "example" in path or not has_manifest(files, path):
+        return rank
+    with suppress(InvalidComponent):
+        profile = detect_project(path)
+        if profile and profile.runnable and profile.context != path and profile.kind in ("web", "api", "worker"):
+            return 0
+    return rank
 
 
 def _content_directory(directory: _Directory) -> str:
@@ -218,7 +238,7 @@ def _candidate_directories(files: RepoFiles) -> dict[str, _Directory]:
     If there are too many, those with a manifest or a Dockerfile are preferred.
     """
     # Depth counts from the directory that holds all projects, so that moving them together changes nothing.
-    shared = posixpath.commonpath([*map(dirname, find_manifests(files, ".", 2 * _MAX_MANIFEST_DEPTH))] or [""])
+    shared = find_shared_directory(files)
     offset = len(shared.split("/")) if shared else 0
     manifests = find_manifests(files, ".", _MAX_MANIFEST_DEPTH + offset)
     found = {"."} | {dirname(path) or "." for path in manifests}

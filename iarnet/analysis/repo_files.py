@@ -127,7 +127,7 @@ class CachedRepoFiles:
         for path in self._files_to_search(root, suffixes):
             for number, line in _candidate_lines(self._searchable_text(path), literals):
                 for found in expression.finditer(line):
-                    yield GrepMatch(path, number, line, tuple(group or "" for group in found.groups()))
+                    yield GrepMatch(path, number, line, found.groups(""), path.removeprefix(f"{root}/"))
 
     def _files_to_search(self, root: str, suffixes: tuple[str, ...]) -> list[str]:
         """Select and load the files to search. In a very large directory, the shallowest files win."""

@@ -48,7 +48,7 @@ def _find_database_name(files: RepoFiles, draft: ComponentDraft, pattern: str) -
     urls = [
         match
         for match in files.grep(pattern, draft.root or ".", _SEARCHED_SUFFIXES, literals=("://",))
-        if not is_auxiliary_dir(match.path.rpartition("/")[0]) and "test" not in match.path.lower()
+        if not is_auxiliary_dir(match.local_path.rpartition("/")[0]) and "test" not in match.local_path.lower()
     ]
     urls = [match for match in urls if not match.text.lstrip().startswith(("#", "//"))]
     for chosen in (urls, [match for match in urls if "localhost" in match.text]):

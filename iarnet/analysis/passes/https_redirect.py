@@ -62,7 +62,7 @@ def _warn_about_redirect(files: RepoFiles, draft: ComponentDraft) -> None:
             pattern, draft.root or ".", (".py", ".js", ".ts"), literals=("SSL_REDIRECT", "https://")
         )
     )
-    first = next((match for match in matches if not is_auxiliary_dir(dirname(match.path))), None)
+    first = next((match for match in matches if not is_auxiliary_dir(dirname(match.local_path))), None)
     if first:
         message = f"{draft.name} redirects to HTTPS, which requires a domain. See `iarnet domains create --help`."
         draft.warn("https-redirect", message, first.path, first.line)

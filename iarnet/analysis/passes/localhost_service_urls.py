@@ -76,7 +76,7 @@ def _localhost_matches(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -
         for match in files.grep(
             _LOCALHOST_PORT, draft.root or ".", _SOURCE_SUFFIXES, literals=("localhost", "127.0.0.1")
         )
-        if _SKIPPED_DIRS.isdisjoint(match.path.split("/"))
+        if _SKIPPED_DIRS.isdisjoint(match.local_path.split("/"))
         and not _SKIPPED_FILES.search(basename(match.path))
         and not _SKIPPED_LINES.search(match.text)
         and not any(draft.has_env(name) for name in _ENV_NAME.findall(match.text))

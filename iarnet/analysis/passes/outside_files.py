@@ -59,7 +59,7 @@ def _find_references(files: RepoFiles, root: str) -> Iterator[tuple[str, str, bo
     entries = (strip_root_prefix(base, path) for base in bases for path in files.paths(base, 3))
     names = tuple(dict.fromkeys(entry.partition("/")[0] for entry in entries if entry[0] != "."))[:_MAX_NAMES]
     for match in files.grep("^", root, _SUFFIXES, literals=names):
-        if rank_auxiliary_dir(relpath(match.path, root)) == 2 or match.text.lstrip().startswith(("#", "//", "*")):
+        if rank_auxiliary_dir(match.local_path) == 2 or match.text.lstrip().startswith(("#", "//", "*")):
             continue
         found = [*_PATH.findall(match.text), *_PATH.findall(_JOINED_STRINGS.sub("/", match.text))]
         paths = [path for path in found if re.search(r"[./]", path) or _PATH_OPERATION.search(match.text)]

@@ -39,7 +39,11 @@ def _warn_about_fixed_key(files: RepoFiles, draft: ComponentDraft) -> None:
     literals = ("ecret", "SECRET", "jwt", "JWT", "igningKey", "SIGNING", "CookieStore", "SignedString")
     has_key = any((each.secret or "").startswith("keys/") for each in draft.env.values())
     for match in files.grep(f"(?:{_FIXED_KEY}){_LITERAL}", draft.root or ".", _SUFFIXES, literals=literals):
-        is_test = "test" in match.path.lower() or ".spec." in match.path or is_auxiliary_dir(dirname(match.path))
+        is_test = (
+            "test" in match.local_path.lower()
+            or ".spec." in match.path
+            or is_auxiliary_dir(dirname(match.local_path))
+        )
         # Next to a generated key, a literal in a Python class belongs to another configuration.
         is_unused = has_key and match.path.endswith(".py") and match.text[0].isspace()
         if not (is_test or is_unused) and _SIGNING_CODE.search(files.text(match.path) or ""):

@@ -56,7 +56,7 @@ def _find_unset_env(files: RepoFiles, draft: ComponentDraft, expression: str, li
 
 
 def _is_relevant(match: GrepMatch) -> bool:
-    return "test" not in match.path.lower() and not match.groups[0].startswith(_SKIPPED_PREFIXES)
+    return "test" not in match.local_path.lower() and not match.groups[0].startswith(_SKIPPED_PREFIXES)
 
 
 def _warn(draft: ComponentDraft, code: str, message: str, found: dict[str, GrepMatch]) -> None:

@@ -70,7 +70,7 @@ def _h2_files(files: RepoFiles, draft: ComponentDraft) -> list[GrepMatch]:
     return [
         replace(match, groups=(f"{match.groups[0]}.mv.db",))
         for match in found
-        if not is_auxiliary_dir(dirname(match.path))
+        if not is_auxiliary_dir(dirname(match.local_path))
     ]
 
 
@@ -107,7 +107,7 @@ def _is_database_file(match: GrepMatch) -> bool:
     if match.path.endswith("database.yml") and match.groups[0].startswith("storage/"):
         return False  # Rails also stores uploads there, and the whole directory gets a volume.
     known = match.groups[0].endswith(("sqlite", "sqlite3")) or _DATABASE_CONTEXT.search(match.text)
-    return bool(known) and not is_auxiliary_dir(dirname(match.path)) and "test" not in match.groups[0]
+    return bool(known) and not is_auxiliary_dir(dirname(match.local_path)) and "test" not in match.groups[0]
 
 
 def _candidate_paths(draft: ComponentDraft, match: GrepMatch) -> list[str]:

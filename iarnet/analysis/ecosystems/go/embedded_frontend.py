@@ -39,7 +39,9 @@ def find_embedded_frontend(files: RepoFiles, module: GoModule, directories: list
         return None
     frontend_dirs = [dirname(path) or "." for path in files.find_by_name(("package.json",), module.root, 4)]
     frontend_dirs = [
-        frontend_dir for frontend_dir in frontend_dirs if frontend_dir != "." and not is_auxiliary_dir(frontend_dir)
+        frontend_dir
+        for frontend_dir in frontend_dirs
+        if frontend_dir != "." and not is_auxiliary_dir(frontend_dir.removeprefix(f"{module.root}/"))
     ]
     for target in targets:
         for frontend_dir in frontend_dirs:

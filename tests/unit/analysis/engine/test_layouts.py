@@ -73,7 +73,7 @@ def move(files: Files, directory: str, keep: Callable[[str], bool] = lambda _: F
 
 def relocate(files: Files) -> Iterator[tuple[str, Files]]:
     """Yield the name and the files of each layout that the project can have."""
-    for directory in ("src", "backend", "apps/x"):
+    for directory in ("src", "backend", "apps/x", "demo"):
         yield directory, move(files, directory)
     if "Procfile" not in files and files.keys() & {"requirements.txt", "pyproject.toml"}:
         for directory in ("src", "backend/code"):
@@ -121,6 +121,22 @@ def test_layout_keeps_components_and_variables_and_adds_no_warning(original: Fil
     analysis = analyze_files(moved)
     assert summarize(analysis) == summarize(analyze_files(original))
     assert list_warnings(analysis) == []
+
+
+@pytest.mark.parametrize("member", ["api", "web"])
+@pytest.mark.parametrize("name", ["backend", "orders", "demo", "docs", "tools", "setup"])
+def test_renaming_a_workspace_member_keeps_components_and_variables(member: str, name: str) -> None:
+    files = PROJECTS["monorepo"]
+    before = analyze_files(files)
+    after = analyze_files({path.replace(f"apps/{member}/", f"apps/{name}/"): text for path, text in files.items()})
+    values = [
+        {(c.port and c.port.port, v.name): v.value for c in analysis.components for v in c.env}
+        for analysis in (before, after)
+    ]
+    assert len(after.components) == len(before.components)
+    assert values[1] == {
+        key: value and value.replace(f"//{member}:", f"//{name}:") for key, value in values[0].items()
+    }
 
 
 def test_django_in_src_of_a_dockerfile_keeps_its_worker_and_key() -> None:

@@ -35,9 +35,9 @@ def test_paths_by_root_and_depth() -> None:
 def test_grep_finds_every_match_with_its_line() -> None:
     found = list(CachedRepoFiles(TREE).grep(r"x = (\d)", suffixes=(".py",)))
     assert found == [
-        GrepMatch("a.py", 1, "x = 1", ("1",)),
-        GrepMatch("a.py", 2, "y = 2 # x = 3", ("3",)),
-        GrepMatch("src/b.py", 1, "x = 4", ("4",)),
+        GrepMatch("a.py", 1, "x = 1", ("1",), "a.py"),
+        GrepMatch("a.py", 2, "y = 2 # x = 3", ("3",), "a.py"),
+        GrepMatch("src/b.py", 1, "x = 4", ("4",), "src/b.py"),
     ]
 
 
