@@ -26,7 +26,7 @@ from iarnet.analysis.env_examples import fill_env_from_examples
 from iarnet.analysis.generated_secrets import generate_secret_keys
 from iarnet.analysis.kafka_listeners import rewrite_kafka_listeners
 from iarnet.analysis.omissions import resolve_omissions
-from iarnet.analysis.passes.bind_address import bind_all_interfaces
+from iarnet.analysis.passes.bind_address import bind_all_interfaces, bind_development_servers
 from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
 from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatched_paths
 from iarnet.analysis.passes.database_per_component import create_database_per_component
@@ -101,6 +101,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     fill_env_from_examples,
     set_auth_token_defaults,
     review_public_settings,  # After the values from examples, which may turn debug mode on.
+    bind_development_servers,  # Reads the repository's Dockerfile, which later passes may inline.
     # Setup steps and persistent data.
     add_release_phases,  # Before the passes that inline the repository's Dockerfile.
     chown_generated_image_volumes,  # Before volumes are added below; those passes create their own directories.

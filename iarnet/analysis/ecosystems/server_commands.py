@@ -24,7 +24,7 @@ _SERVER_TOOLS: dict[str, tuple[int, str | None, str | tuple[str, str] | None]] =
     "waitress-serve": (8080, None, None),
     "http-server": (8080, "PORT", None),
     r"http\.server": (8000, None, None),
-    r"(?:manage\.py|django-admin|django) runserver(?:_plus)?": (8000, None, ("", "0.0.0.0:{}")),
+    r"(?:(?:manage\.py|django-admin|django) )?runserver(?:_plus)?": (8000, None, ("", "0.0.0.0:{}")),
     "fastapi dev|artisan serve": (8000, None, _HOST_AND_PORT),
     "serve": (3000, "PORT", None),
     "sirv": (8080, "PORT", "HOST"),
@@ -94,7 +94,8 @@ def parse_server_command(command: str) -> ServerCommand:
     port = port or (parse_port_value(exported[-1].partition("=")[2]) if exported else None)
     is_background = bool(start_commands.infer_component_kind(last) or _BACKGROUND_NAME.search(last))
     starts_several = bool(_SEVERAL_PROCESSES.search(command[:20_000]))
-    needed = (" --host" not in last, not (port or named)) if isinstance(host, tuple) else ()
+    has_port = port or named or re.search(r"runserver\w*(?: -\S+)* [^-\s]| (?:--port|-p)\b", last)
+    needed = (" --host" not in last, not has_port) if isinstance(host, tuple) else ()
     arguments = " ".join(compress(host or (), needed)).strip()
     host_variable = host if isinstance(host, str) and not re.search(r" (?:--host|--binding|-[bh]\b)", last) else None
     return ServerCommand(port, variable, default, starts_several, is_background, host_variable, arguments)

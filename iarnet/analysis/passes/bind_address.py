@@ -24,7 +24,6 @@ _RULES = (
 def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
     """Rewrite the bind address to `0.0.0.0`, or the allowed hosts to `*`. The rewrite replaces the warning."""
     for draft in app.drafts:
-        _bind_development_server(files, draft)
         for warning in [each for each in draft.warnings if each.code in ("loopback", "allowed-hosts") and each.line]:
             file, line = warning.file or "", warning.line or 1
             text = "".join((files.text(file) or "").split("\n")[line - 1 : line])
@@ -40,8 +39,13 @@ def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
                 draft.warnings.remove(warning)
 
 
-def _bind_development_server(files: RepoFiles, draft: ComponentDraft) -> None:
-    """Pass the address and the port to a server such as `vite`, which takes them only as arguments."""
+def bind_development_servers(files: RepoFiles, app: AppDraft) -> None:
+    """Pass the address and the port to servers such as `vite`, which take them only as arguments."""
+    for draft in app.drafts:
+        _bind_command(files, draft)
+
+
+def _bind_command(files: RepoFiles, draft: ComponentDraft) -> None:
     build, port = draft.build, draft.facts.get("listen_port") or draft.port
     if not (build and port):
         return

@@ -257,7 +257,7 @@ def test_client_is_not_taken_for_a_server(files: Files) -> None:
     assert (component.kind in ("worker", "job"), component.ports) == (True, ())
 
 
-DJANGO = {"requirements.txt": "django\n", "manage.py": "# DJANGO_SETTINGS_MODULE\n"}
+DJANGO = {"requirements.txt": "django\n", "manage.py": "# DJANGO_SETTINGS_MODULE\n", "db.py": "N = 'a.sqlite3'\n"}
 VITE = package("vite", dev="vite", build="vite build") | {"index.html": ""}
 RAILS = {"Gemfile": "gem 'rails'\n", "config.ru": "", "config/application.rb": "", "bin/rails": ""}
 
@@ -298,3 +298,17 @@ def test_port_and_address_follow_a_development_server(
     assert component.port.port == port
     assert address in " ".join([*argv, *(f"{v.name}={v.value}" for v in component.env)]).replace('"', "")
     assert "nginx" not in generated
+
+
+@pytest.mark.parametrize(
+    ("lines", "command"),
+    [
+        (('ENTRYPOINT ["python", "manage.py"]', 'CMD ["runserver"]'), ("runserver", "0.0.0.0:8000")),
+        (("EXPOSE 80", "CMD python manage.py runserver"), ("python", "manage.py", "runserver", "0.0.0.0:80")),
+        (("CMD python manage.py runserver $ADDRESS",), None),
+    ],
+)
+def test_development_server_gets_only_the_arguments_that_it_lacks(
+    lines: tuple[str, ...], command: tuple[str, ...] | None
+) -> None:
+    assert (analyze_files(DJANGO | dockerfile(*lines)).components[0].command or None) == command
