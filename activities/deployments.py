@@ -31,8 +31,10 @@ from iarnet.models.deployment import Deployment, StartedDeployment
 from iarnet.models.domains import BaseDomain
 from iarnet.models.instance import Instance
 from iarnet.models.plan import WARNING_PREFIX
+from iarnet.models.problem import Problem
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult
 from iarnet.monitoring.waiting_components import load_waiting_components
+from iarnet.planning.instance_problems import list_app_problems
 from iarnet.planning.override_merge import get_requested_variables
 from iarnet.planning.retry_request import build_reset_request, is_maintenance
 from iarnet.runtime import fault_injection
@@ -141,7 +143,8 @@ class DeploymentRecordActivities:
         is_deleted = finish.kind == "delete" and finish.status == "succeeded"
         domains = await self._store.domains.list(deployment.app)
         running = await self._store.instances.list(app=deployment.app)
-        if (finish.kind, finish.status) == ("deploy", "succeeded") and any(each.url for each in domains):
+        is_deployed = (finish.kind, finish.status) == ("deploy", "succeeded")
+        if is_deployed and any(each.url for each in domains):
             await self._wait_for_certificates(deployment.app)
         rollout = ""
         if app_exists := not is_deleted and await self._app_exists(deployment.app):
@@ -150,7 +153,9 @@ class DeploymentRecordActivities:
             if any(each.is_default for each in domains) and await self._default_domains.settle(deployment.app):
                 with suppress(GatewayError, ProviderUnavailable):  # it catches up when it returns
                     await self._gateway.refresh(deployment.app)
-        await self._store.deployments.finish(deployment.id, finish.status, finish.progress, finish.failure)
+        problems = await self._record_problems(finish, running) if is_deployed else ()
+        progress = finish.progress.model_copy(update={"problems": problems}) if is_deployed else finish.progress
+        await self._store.deployments.finish(deployment.id, finish.status, progress, finish.failure)
         fault_injection.crash_if_fault_armed("deployment.finished")
         if app_exists:
             await self._release_unused(finish, running)
@@ -159,6 +164,8 @@ class DeploymentRecordActivities:
             for domain in domains:
                 await self._on_domain_removed(domain.host)
         detail = f": {finish.failure.message}" if finish.failure else ""
+        if problems:
+            detail = ", with problems: " + " ".join(f"{each.component}: {each.message}" for each in problems)
         if leftovers := finish.progress.rollback_leftovers:
             detail += f"; not rolled back: {'; '.join(leftovers)}"
         await self._add_event(
@@ -178,8 +185,18 @@ class DeploymentRecordActivities:
             on_all_interfaces=tuple(port.url for port in published.values() if port.host_ip is None),
             duration_s=finish.duration_s,
             notes=(*finish.notes, *address_notes, *domain_notes, *await self._bind_error_notes(deployment.app)),
+            problems=problems,
             rollout=rollout,
         )
+
+    async def _record_problems(self, finish: FinishChangeInput, running: list[Instance]) -> tuple[Problem, ...]:
+        """Store the result of a successful deployment's smoke test, and return all of the application's problems."""
+        app = await self._store.apps.get(finish.deployment.app)
+        if finish.smoke_test and finish.smoke_test.problems != app.problems:
+            await self._store.apps.set_problems(app.name, finish.smoke_test.problems, finish.deployment.epoch)
+            app = app.model_copy(update={"problems": finish.smoke_test.problems})
+        revision = await self._store.revisions.get(app.name, finish.progress.revision)
+        return list_app_problems(app, revision, running) if revision else ()
 
     async def _wait_for_certificates(self, app: str) -> None:
         """Give new default domains a moment, so that the result can name them."""

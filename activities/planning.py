@@ -86,6 +86,7 @@ from iarnet.planning.resource_demands import (
     deployment_leases,
     selection_leases,
 )
+from iarnet.planning.smoke_tests import select_smoke_tests
 from iarnet.planning.unconfirmed_volumes import build_unconfirmed_volume_error, find_needed_volume
 from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import BuildEngines, ImageAccess, ImageCatalog, Providers
@@ -380,6 +381,7 @@ class PlanningActivities:
             cause=request.cause,
             operations=operations,
             kept=kept,
+            smoke_tests=select_smoke_tests(request, revision, snapshot.previous, snapshot.problems),
             placement=placement,
             entry_providers=dict(network.request.entry_providers),
             image_pins={c.name: c.image_pin for c in revision.components if c.image_pin},

@@ -27,7 +27,7 @@ IarnetError
 │   ├── ProviderUnavailable 503 (retryable)
 │   └── NodeUnreachable 503, ImageUnavailable, ProviderRefused
 ├── InstanceFailed 422
-│   └── InstanceExited, NotReady, WrongPort
+│   └── InstanceExited, NotReady, WrongPort, SmokeTestFailed
 ├── GatewayError 502
 │   └── GatewayUnavailable 503 (retryable), GatewayRefused 422
 ├── ServiceError 502
@@ -369,6 +369,10 @@ class NotReady(InstanceFailed):
 
 class WrongPort(InstanceFailed):
     """An instance listens on another port or address than the configured one."""
+
+
+class SmokeTestFailed(InstanceFailed):
+    """An application runs with problems, and the deployment was strict."""
 
 
 class GatewayError(IarnetError):

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Sequence
 
-from activities.startup.exit_reason import find_exit_reason
 from iarnet.errors import IarnetError, InstanceExited
 from iarnet.models.instance import InstanceSpec, LogQuery
+from iarnet.monitoring.exit_reason import find_exit_reason
 from iarnet.providers.base import Provider
 
 _MAX_LINE_CHARS = 2000

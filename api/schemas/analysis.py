@@ -106,6 +106,7 @@ class DetectedComponent(Value):
     container: ContainerOptions = ContainerOptions()
     rewrites: tuple[SourceRewrite, ...] = ()
     rewrite_source: bool = True
+    smoke_test: bool = True
 
 
 class DetectedDag(Value):

@@ -179,6 +179,9 @@ class ChangeBody(VariablesBody):
     skip_rollout: StrictBoolean = Field(
         default=False, description="Replace all components at once, whatever their rollout strategy."
     )
+    strict: StrictBoolean = Field(
+        default=False, description="Smoke test all components, and fail if the application has a problem."
+    )
     pull: StrictBoolean = Field(
         default=False, description="Resolve the tags of images again, and rebuild on the latest base images."
     )

@@ -28,7 +28,7 @@ from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
-from iarnet.planning.instance_problems import list_instance_problems
+from iarnet.planning.instance_problems import list_app_problems
 from iarnet.planning.plan_notes import drop_resolved_warnings
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.runtime.local_health import is_overloaded
@@ -271,7 +271,7 @@ def select_main_component(components: Iterable[Component]) -> Component | None:
 def _list_problems(records: AppRecords) -> tuple[Problem, ...]:
     if records.revision is None or records.app.status == "stopped":
         return ()
-    return tuple(list_instance_problems(records.revision, records.instances))
+    return list_app_problems(records.app, records.revision, records.instances)
 
 
 def _skipped_components(records: AppRecords) -> list[Component]:

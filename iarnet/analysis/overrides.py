@@ -551,6 +551,7 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "replicas": lambda _, value: {"replicas": _parse_integer(value)},
     "singleton": lambda _, value: {"singleton": _parse_boolean(value)},
     "rewrite_source": lambda _, value: {"rewrite_source": _parse_boolean(value)},
+    "smoke_test": lambda _, value: {"smoke_test": _parse_boolean(value)},
     "session_affinity": lambda _, value: {"session_affinity": None if value == "none" else value},
     "keep_alive": lambda _, value: {"keep_alive": _parse_boolean(value)},
     "kind": _override_kind,

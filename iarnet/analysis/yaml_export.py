@@ -97,6 +97,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
         "pull_policy": None if component.pull_policy == "missing" else component.pull_policy,
         "singleton": component.singleton or None,
         "rewrite_source": None if component.rewrite_source else False,
+        "smoke_test": None if component.smoke_test else False,
         "restart": None if container.restart == "always" else container.restart,
         "placement": placement
         and _drop_empty(

@@ -18,6 +18,7 @@ _STATUS_STYLES = {
     "bold red": ("failed", "fail", "unhealthy", "unreachable", "dead", "revoked", "denied", "timed_out", "lost"),
     "yellow": (
         "not released",
+        "running, with problems",
         "degraded",
         "partial",
         "unhealthy",

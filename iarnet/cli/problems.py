@@ -12,9 +12,7 @@ WITH_PROBLEMS = "running, with problems"
 
 def format_app_status(app: schemas.AppView) -> Text:
     """Return an application's status in its color. One that runs with problems says so."""
-    if app["status"] == "running" and app["problems"]:
-        return Text(WITH_PROBLEMS, style="yellow")
-    return colorize_status(app["status"])
+    return colorize_status(WITH_PROBLEMS if app["status"] == "running" and app["problems"] else app["status"])
 
 
 def print_problems(output: ConsoleOutput, problems: Iterable[schemas.Problem]) -> None:

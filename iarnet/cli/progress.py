@@ -11,6 +11,7 @@ from rich.live import Live
 from rich.text import Text
 
 from iarnet.cli.output import ConsoleOutput, build_table, colorize_status, replace_control_characters
+from iarnet.cli.problems import WITH_PROBLEMS, print_problems
 from iarnet.cli.published_addresses import format_published_address
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
@@ -70,6 +71,8 @@ def follow_run(session: CliSession, run: schemas.RunAccepted) -> RunOutcome:
             session.output.print_note(f"{_title(run)}: deployment of commit {commit}: {outcome.progress['status']}")
         for leftover in outcome.progress["rollback_leftovers"]:
             session.output.print_note(f"not rolled back: {leftover}", style="yellow")
+        if not session.output.json:
+            print_problems(session.output, outcome.progress["problems"])
         if run["url"] and not session.output.json:
             session.output.print_note(_describe_temporal_link(session, run))
         raise error
@@ -77,12 +80,13 @@ def follow_run(session: CliSession, run: schemas.RunAccepted) -> RunOutcome:
 
 
 def print_addresses_and_notes(output: ConsoleOutput, outcome: RunOutcome) -> None:
-    """Print the addresses that a change has published, and its notes."""
+    """Print the addresses that a change has published, its notes and the application's problems."""
     if change := outcome.change:
         for component, address in change["addresses"].items():
             output.print_text(f"  {component}  {format_published_address(address, change['on_all_interfaces'])}")
     for note in outcome.notes:
         output.print_plan_note(note)
+    print_problems(output, outcome.progress["problems"])
 
 
 def format_commit(progress: schemas.DeploymentProgress | None) -> str:
@@ -230,6 +234,8 @@ class LiveTableRenderer(ProgressRenderer):
 
 def _describe_state(progress: schemas.DeploymentProgress) -> str:
     """Return the current step of a run, such as "stopping", or its status if it has no step or has ended."""
+    if progress["status"] == "succeeded" and progress["problems"]:
+        return WITH_PROBLEMS
     step = progress["step"] if progress["status"] == "running" else ""
     return replace_control_characters(step or progress["status"])
 

@@ -7,6 +7,7 @@ from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import CertificateKind
 from iarnet.models.plan import ChangeCause, Operation
+from iarnet.models.problem import Problem
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.setting_change import SettingChange
 from iarnet.models.source import GitSource
@@ -113,10 +114,28 @@ class BatchProgress(Value):
     steps: tuple[BatchStep, ...] = ()
 
 
+class SmokeTestInput(Value):
+    """The components of a deployed revision to smoke test. `has_changes` means that the plan had operations."""
+
+    deployment: Deployment
+    revision: int
+    components: tuple[str, ...]
+    has_changes: bool
+
+
+class SmokeTestResult(Value):
+    """The `problems` in responses and logs, and the `instance_problems` that the state of instances shows."""
+
+    problems: tuple[Problem, ...] = ()
+    instance_problems: tuple[Problem, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
 class FinishChangeInput(Value):
     """Input that records the end of a change.
 
-    `reverted_overrides` lists the override keys to restore to their previous values.
+    `reverted_overrides` lists the override keys to restore to their previous values. `smoke_test` is null if none has
+    run.
     """
 
     deployment: Deployment
@@ -126,6 +145,7 @@ class FinishChangeInput(Value):
     failure: DeploymentFailure | None = None
     notes: tuple[str, ...] = ()
     reverted_overrides: tuple[str, ...] = ()
+    smoke_test: SmokeTestResult | None = None
     duration_s: float = 0.0
 
 

@@ -8,6 +8,7 @@ from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
+from iarnet.models.problem import Problem
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resource_binding import AppliedBinding, ResourceBinding
 from iarnet.models.source import GitSource
@@ -47,6 +48,7 @@ class App(Value):
     `epoch` is incremented by the first activity of each change. `revision` is the running revision, or 0 if there is
     none. The status is `importing` only during the first import. `declared` has a digest of each setting that
     `iarnet.yaml` declared in the last successful deployment, or an empty one if a later deployment has created it.
+    `problems` are those that the last smoke test of a successful deployment has found.
     """
 
     name: AppName
@@ -61,6 +63,7 @@ class App(Value):
     epoch: int = 0
     completed_jobs: dict[str, JobHistory] = {}
     declared: dict[str, str] = {}
+    problems: tuple[Problem, ...] = ()
     created_at: Timestamp
     updated_at: Timestamp
 

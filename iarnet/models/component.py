@@ -271,6 +271,7 @@ class Component(Value):
     as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
     With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
     With `memory_burst`, the memory in `resources` is only a reservation, which an instance may exceed.
+    With `smoke_test`, a deployment requests the first pages of a new image and reads its first log lines.
     """
 
     name: ComponentName
@@ -310,6 +311,7 @@ class Component(Value):
     schedules: tuple[JobSchedule, ...] = Field(default=(), max_length=MAX_SCHEDULES_PER_COMPONENT)
     rewrites: tuple[SourceRewrite, ...] = Field(default=(), exclude_if=lambda rewrites: not rewrites)
     rewrite_source: bool = Field(default=True, exclude_if=lambda is_on: is_on)
+    smoke_test: bool = Field(default=True, exclude_if=lambda is_on: is_on)
 
     @property
     def privileged_capabilities(self) -> tuple[str, ...]:

@@ -5,6 +5,7 @@ from typing import Literal
 from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.plan import ChangeCause, OperationKind
+from iarnet.models.problem import Problem
 
 ComponentPhase = Literal[
     "waiting",
@@ -98,7 +99,7 @@ class DeploymentProgress(Value):
     """Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
 
     `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled. `commit` is
-    the Git commit being deployed, once it is known.
+    the Git commit being deployed, once it is known. `problems` are those that the application had at its end.
     """
 
     app: AppName
@@ -110,6 +111,7 @@ class DeploymentProgress(Value):
     components: tuple[ComponentProgress, ...] = ()
     failure: DeploymentFailure | None = None
     rollback_leftovers: tuple[str, ...] = ()
+    problems: tuple[Problem, ...] = ()
     timeline: Timeline = Timeline()
 
 

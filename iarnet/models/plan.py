@@ -114,7 +114,7 @@ class Plan(Value):
     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
     whose host is its address. `image_pins` has the digest or ID of each component's prebuilt image, where known.
     `settings` lists how the application's settings differ from its `iarnet.yaml`. `declared` has the digests of the
-    file's entries, unless they are already recorded.
+    file's entries, unless they are already recorded. `smoke_tests` names the components that are tested afterward.
     """
 
     app: AppName
@@ -126,6 +126,7 @@ class Plan(Value):
     kept: tuple[KeptInstance, ...] = ()
     settings: tuple[SettingChange, ...] = ()
     declared: dict[str, str] | None = Field(default=None, exclude_if=lambda digests: digests is None)
+    smoke_tests: tuple[str, ...] = ()
     placement: Placement = Placement()
     entry_providers: dict[str, str] = {}
     image_pins: dict[str, ImagePin] = {}

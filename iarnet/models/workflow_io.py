@@ -10,6 +10,7 @@ from iarnet.models.base import AppName, Value, WorkflowRequest
 from iarnet.models.deployment import DeploymentStatus
 from iarnet.models.placement import OwnerRefusal
 from iarnet.models.plan import ChangeCause
+from iarnet.models.problem import Problem
 from iarnet.models.source import GitSource
 from iarnet.models.written_files import Directories
 
@@ -89,6 +90,7 @@ class ChangeRequest(WorkflowRequest):
     unreachable provider. A change adds to `refusals` when it plans again because a peer has refused its part.
     `skip_rollout` replaces all components at once, whatever their rollout strategy. `run_jobs` repeats the jobs
     that would be skipped because they have completed before.
+    `strict` smoke tests all components, and fails on a problem.
     `may_add_capabilities`, and the `denied_actions` that `iarnet.yaml` may not use, are set by the node from the
     caller's permissions. A caller of Temporal has them all.
     `promotion` deploys the images of another environment's revision, whose commit `commit` must name.
@@ -122,6 +124,7 @@ class ChangeRequest(WorkflowRequest):
     force: bool = False
     skip_rollout: bool = False
     run_jobs: bool = False
+    strict: bool = False
     pull: bool = False
     no_cache: bool = False
     force_recreate: bool = False
@@ -145,7 +148,8 @@ class ChangeResult(Value):
     """Result of a deployment, stop or deletion.
 
     `addresses` holds the published URL of each component, and `on_all_interfaces` those that are not limited to one
-    address of the host. `rollout` is the ID of the application's open rollout, if it has one.
+    address of the host. `rollout` is the ID of the application's open rollout, if it has one. With `problems`, the
+    application runs, but does not work as its users expect.
     """
 
     app: AppName
@@ -156,6 +160,7 @@ class ChangeResult(Value):
     on_all_interfaces: tuple[str, ...] = ()
     duration_s: float = 0.0
     notes: tuple[str, ...] = ()
+    problems: tuple[Problem, ...] = ()
     rollout: str = ""
 
 

@@ -3,16 +3,23 @@
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 
-from iarnet.models.app import Revision
+from iarnet.models.app import App, Revision
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.problem import Problem
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import MIB
+from iarnet.planning.smoke_tests import is_smoke_tested
 
 MEMORY_KILL, WORKER_EXIT = "memory-kill", "worker-exit"
 
 _MIN_SUGGESTED_MIB = 1024
+
+
+def list_app_problems(app: App, revision: Revision, instances: Iterable[Instance]) -> tuple[Problem, ...]:
+    """Return the problems of an application's instances, and those of its last smoke test that still apply."""
+    tested = (each for each in app.problems if is_smoke_tested(revision.get_component(each.component)))
+    return (*list_instance_problems(revision, instances), *tested)
 
 
 def list_instance_problems(revision: Revision, instances: Iterable[Instance]) -> list[Problem]:

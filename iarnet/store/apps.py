@@ -9,6 +9,7 @@ from sqlalchemy import Connection, Row, bindparam, func, select, update
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
 from iarnet.models.app import App, AppOverrides, AppStatus, JobHistory
 from iarnet.models.control import ControlEntry
+from iarnet.models.problem import Problem
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.source import GitSource
 from iarnet.models.workload import is_task_app
@@ -89,6 +90,10 @@ class SqlAppRepository:
     async def set_running(self, name: str, revision: int, commit: str, epoch: int) -> None:
         """Record the running revision and commit, unless the stored epoch is newer than `epoch`."""
         await self._update(name, epoch, status="running", revision=revision, commit=commit)
+
+    async def set_problems(self, name: str, problems: tuple[Problem, ...], epoch: int) -> None:
+        """Replace the `problems` column, unless the stored epoch is newer than `epoch`."""
+        await self._update(name, epoch, problems=problems)
 
     async def set_revision(self, name: str, revision: int, epoch: int, commit: str = "") -> None:
         """Update only the revision and its commit, unless the stored epoch is newer than `epoch`."""

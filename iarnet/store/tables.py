@@ -49,6 +49,7 @@ from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
 from iarnet.models.pool import Pool
 from iarnet.models.preemption import Preemption
+from iarnet.models.problem import Problem
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.quota import Quota
 from iarnet.models.resource_binding import ResourceBinding
@@ -172,6 +173,7 @@ apps = Table(
         server_default=text("'{}'"),
     ),
     Column("declared", JsonDocument(dict[str, str]), nullable=False, server_default=text("'{}'")),
+    Column("problems", JsonDocument(tuple[Problem, ...]), nullable=False, server_default=text("'[]'")),
 )
 
 # No foreign key: deployments and events outlive their app, so that numbers and epochs are never reused.

@@ -18,6 +18,7 @@ from activities.instances import InstanceActivities
 from activities.node_selection import standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE
 from activities.planning import PlanningActivities
+from activities.smoke_tests import SmokeTestActivities
 from activities.watches import WatchActivities
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
@@ -237,6 +238,7 @@ class ReleaseHarness:
                 instances.release_provider,
                 healing.restart_instance,
                 healing.verify_instances,
+                SmokeTestActivities(store, providers, self.secrets, clock, 443).run_smoke_test,
                 BatchActivities(instances, self.secrets).execute_batch,
             ],
             watches=[watches.follow_provider],

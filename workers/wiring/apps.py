@@ -8,6 +8,7 @@ from activities.previews import PreviewActivities
 from activities.retention import RetentionActivities
 from activities.rollouts import RolloutActivities
 from activities.settings import SettingsActivities
+from activities.smoke_tests import SmokeTestActivities
 from iarnet.apps.autoscaling.controller import AutoscalingController
 from iarnet.apps.environments.preview_controller import PreviewController
 from iarnet.apps.environments.preview_triggers import PreviewTriggers
@@ -42,6 +43,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
             watch_certificate=watch_certificate,
         )
     )
+    smoke_tests = SmokeTestActivities(store, node.providers, node.secrets, clock, node.settings.gateway.https_port)
     triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
     policy, name = node.settings.retention.to_policy(), node.settings.node_name
     pruner = Pruner(policy, store=store, providers=node.providers, sources=sources, node=name, clock=clock)
@@ -63,6 +65,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
             RetentionActivities(pruner).prune_node,
             settings.apply_settings,
             settings.revert_settings,
+            smoke_tests.run_smoke_test,
         ],
         controllers={
             "recovered": [

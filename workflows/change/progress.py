@@ -13,6 +13,7 @@ from iarnet.models.deployment import (
     DeploymentStatus,
 )
 from iarnet.models.plan import Operation, Plan
+from iarnet.models.problem import Problem
 from iarnet.planning.progress import ComponentProgressTable
 from workflows.change.timeline import TimelineRecorder
 
@@ -80,6 +81,10 @@ class ProgressTracker:
         """Record the effects that the rollback did not revert."""
         self._update(rollback_leftovers=rollback_leftovers)
 
+    def set_problems(self, problems: tuple[Problem, ...]) -> None:
+        """Record the problems of the running application."""
+        self._update(problems=problems)
+
     def preview_result(self, status: DeploymentStatus, failure: DeploymentFailure | None) -> DeploymentProgress:
         """End the timeline and return the final progress for the store, without exposing its status to queries."""
         self.timeline.end_step(workflow.now())
@@ -116,6 +121,8 @@ def _render_details(progress: DeploymentProgress, rows: Iterable[str]) -> str:
         escaped = (_escape_markdown(progress.failure.message), _escape_markdown(progress.failure.hint))
         lines += [f"**{progress.failure.code}**: {escaped[0]}", "", escaped[1], ""]
         lines += ["```", *progress.failure.log[-15:], "```", ""] if progress.failure.log else []
+    for each in progress.problems:
+        lines += [f"**{each.component}, {each.code}**: {_escape_markdown(f'{each.message} {each.remedy}')}", ""]
     if progress.rollback_leftovers:
         lines += [*(f"- not rolled back: {leftover}" for leftover in progress.rollback_leftovers), ""]
     if progress.components:

@@ -22,6 +22,7 @@ from activities.options import (
     PREPARE_OPTIONS,
     REMOVE_OPTIONS,
     RESTART_OPTIONS,
+    SMOKE_TEST_OPTIONS,
     SOURCE_OPTIONS,
     ActivityOptions,
     node_task_queue,
@@ -29,6 +30,7 @@ from activities.options import (
 )
 from activities.planning import PlanningActivities
 from activities.rollouts import RolloutActivities
+from activities.smoke_tests import SmokeTestActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
 from iarnet.data.resources.hints import adapt_failure
@@ -36,6 +38,7 @@ from iarnet.errors import (
     IarnetError,
     InsufficientCapacity,
     ProviderRefused,
+    SmokeTestFailed,
     StopUnconfirmed,
     VolumeUnavailable,
     error_from_details,
@@ -46,12 +49,14 @@ from iarnet.models.activity_io import (
     FinishChangeInput,
     PrepareChangeInput,
     RestartInput,
+    SmokeTestInput,
+    SmokeTestResult,
     VerifyInstancesInput,
 )
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
 from iarnet.models.placement import OwnerRefusal
-from iarnet.models.plan import KeptInstance, Operation, Plan
+from iarnet.models.plan import WARNING_PREFIX, KeptInstance, Operation, Plan
 from iarnet.models.rollout import RolloutRequest
 from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult, ImportRequest
@@ -91,6 +96,7 @@ class ChangeSaga:
         self._settings = SettingsSteps()
         self._early_notes: list[str] = []
         self._refusal: DeploymentFailure | None = None
+        self._smoke_test: SmokeTestResult | None = None
         self.tracker = ProgressTracker(request.app)
         self.held_instances: set[str] = set()
 
@@ -194,6 +200,7 @@ class ChangeSaga:
         raise_if_cancelled()  # cancellation may arrive together with the last operation's result
         await self._verify_instances(deployment, self._plan)
         await self._settings.apply_remaining(deployment, self._plan)
+        await self._run_smoke_test(deployment, self._plan)
         return None
 
     async def _prepare_execution(self, deployment: Deployment, plan: Plan) -> Plan:
@@ -246,6 +253,36 @@ class ChangeSaga:
             options=RESTART_OPTIONS,
         )
         raise_if_cancelled()
+
+    async def _run_smoke_test(self, deployment: Deployment, plan: Plan) -> None:
+        """Look for problems in the running application. Only a strict deployment fails here."""
+        if not (plan.smoke_tests or self._request.strict):
+            return
+        self._enter_step("testing")
+        test = SmokeTestInput(
+            deployment=deployment, revision=plan.revision, components=plan.smoke_tests, has_changes=not plan.is_empty
+        )
+        try:
+            self._smoke_test = result = await execute_on_node(
+                node_task_queue(deployment.node),
+                SmokeTestActivities.run_smoke_test,
+                test,
+                summary="smoke test pages and logs",
+                options=SMOKE_TEST_OPTIONS,
+            )
+        except FailureError as error:
+            raise_if_cancelled()
+            result = SmokeTestResult(notes=(f"The smoke test did not run: {to_deployment_failure(error).message}",))
+        raise_if_cancelled()
+        problems = (*result.problems, *result.instance_problems)
+        self.tracker.set_problems(problems)
+        self._early_notes += [f"{WARNING_PREFIX}{note}" for note in result.notes]
+        if self._request.strict and (problems or result.notes):
+            raise SmokeTestFailed(
+                " ".join([*(f"{each.component}: {each.message}" for each in problems), *result.notes]),
+                where=deployment.app,
+                hint="Fix the problems, or deploy without `--strict`.",
+            )
 
     def _enter_step(self, step: str) -> None:
         raise_if_cancelled()
@@ -470,11 +507,14 @@ class ChangeSaga:
                     *(self._executor.notes if self._executor else ()),
                 ),
                 reverted_overrides=self._list_reverted_overrides(status),
+                smoke_test=self._smoke_test,
                 duration_s=duration_s,
             ),
             summary=f"record: {status}",
             **FINISH_CHANGE_OPTIONS,
         )
+        if status == "succeeded":
+            self.tracker.set_problems(result.problems)
         await self._release_hold(deployment, status, failure)
         if result.rollout:
             await workflow.execute_local_activity_method(

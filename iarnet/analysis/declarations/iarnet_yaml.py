@@ -467,6 +467,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "replicas": ("replicas", _replicas),
     "singleton": ("singleton", lambda node: _boolean(node, "singleton")),
     "rewrite_source": ("rewrite_source", lambda node: _boolean(node, "rewrite_source")),
+    "smoke_test": ("smoke_test", lambda node: _boolean(node, "smoke_test")),
     "restart": ("restart", lambda node: _validate(ContainerOptions, {"restart": node.text("restart")}, node).restart),
     "schedules": ("schedules", _schedules),
     "placement": ("placement", _placement),

@@ -10,6 +10,7 @@ from iarnet.models.domains import Domain
 from iarnet.models.firewall import FirewallRule
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort
+from iarnet.models.problem import Problem
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Route, ServedPort, Service
 from iarnet.models.volume import VolumeRecord
@@ -48,6 +49,7 @@ class AppStateSnapshot:
         entry_providers: The entry provider of each published component after the last successful change.
         aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
         completed_jobs: The versions of each job that have run.
+        problems: The result of the last smoke test.
     """
 
     states: dict[str, ProviderState]
@@ -69,6 +71,7 @@ class AppStateSnapshot:
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     aliases: Mapping[str, str] = field(default_factory=dict)
     completed_jobs: Mapping[str, JobHistory] = field(default_factory=dict)
+    problems: tuple[Problem, ...] = ()
 
     @property
     def active(self) -> set[str]:
@@ -146,6 +149,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),
         completed_jobs=app.completed_jobs,
+        problems=app.problems,
         former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
         aliases=list_provider_aliases([s.info for s in states.values()]) | adoption.aliases if adoption else {},

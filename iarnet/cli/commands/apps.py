@@ -136,7 +136,7 @@ def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     _print_warnings(session, found["warnings"])
     _print_missing_backups(session, missing)
     if found["deployment"]:
-        _print_deployment_problems(session, app, found["deployment"])
+        _print_deployment_failure(session, app, found["deployment"])
     return None
 
 
@@ -167,7 +167,8 @@ def show_deployment(
     components = found["progress"]["components"] if found["progress"] else []
     if rows := [(each["component"], colorize_status(each["phase"]), each["detail"]) for each in components]:
         session.output.print_table(("component", "phase", "detail"), rows)
-    return _print_deployment_problems(session, found["app"], found, title="deployment")
+    print_problems(session.output, found["progress"]["problems"] if found["progress"] else [])
+    return _print_deployment_failure(session, found["app"], found, title="deployment")
 
 
 def list_revisions(ctx: typer.Context, app: AppArgument) -> None:
@@ -336,7 +337,7 @@ def _print_domains(session: CliSession, domains: list[schemas.DomainView]) -> No
         )
 
 
-def _print_deployment_problems(
+def _print_deployment_failure(
     session: CliSession, app: str, deployment: schemas.Deployment, *, title: str = "last deployment"
 ) -> None:
     failure = deployment["failure"]

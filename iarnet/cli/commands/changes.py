@@ -33,6 +33,7 @@ from iarnet.cli.arguments import (
     validate_app_name,
 )
 from iarnet.cli.overrides import parse_overrides
+from iarnet.cli.problems import WITH_PROBLEMS
 from iarnet.cli.progress import follow_run, format_commit, print_addresses_and_notes
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
@@ -77,6 +78,9 @@ def deploy_app(
     skip_rollout: Annotated[
         bool, typer.Option("--skip-rollout", help="Replace all components at once, whatever their rollout strategy.")
     ] = False,
+    strict: Annotated[
+        bool, typer.Option("--strict", help="Fail if the smoke test of the deployed application finds a problem.")
+    ] = False,
     pull: PullOption = False,
     no_cache: NoCacheOption = False,
     force_recreate: ForceRecreateOption = False,
@@ -100,6 +104,7 @@ def deploy_app(
         **({"keep_containers": True} if keep_containers else {}),
         "force": force,
         **({"skip_rollout": True} if skip_rollout else {}),
+        **({"strict": True} if strict else {}),
         "pull": pull,
         "no_cache": no_cache,
         "force_recreate": force_recreate,
@@ -312,7 +317,10 @@ def report_outcome(session: CliSession, app: str, verb: str, run: schemas.RunAcc
     result = outcome.change
     duration = f" in {result['duration_s']:.1f} s" if result and result["duration_s"] else ""
     commit = f" (commit {short})" if (short := format_commit(outcome.progress)) else ""
-    session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}{commit}", style="green")
+    if outcome.progress["problems"]:
+        session.output.print_text(f"{app}: {WITH_PROBLEMS}; {verb} ended{duration}{commit}", style="yellow")
+    else:
+        session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}{commit}", style="green")
     return print_addresses_and_notes(session.output, outcome)
 
 

@@ -302,6 +302,7 @@ class Run(UntrustedResult):
     revision: int
     commit: str
     components: list[ComponentProgress]
+    problems: list[Problem] = Field(description="With any, the application runs but does not work as expected.")
 
 
 def limit_size(document: dict[str, Any]) -> dict[str, Any]:

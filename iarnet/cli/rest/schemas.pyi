@@ -565,6 +565,7 @@ class ChangeBody(TypedDict):
     keep_containers: NotRequired[bool]
     force: NotRequired[bool]
     skip_rollout: NotRequired[bool]
+    strict: NotRequired[bool]
     pull: NotRequired[bool]
     no_cache: NotRequired[bool]
     force_recreate: NotRequired[bool]
@@ -3869,6 +3870,7 @@ class ChangeResult(TypedDict):
     on_all_interfaces: NotRequired[list[str]]
     duration_s: NotRequired[float]
     notes: NotRequired[list[str]]
+    problems: NotRequired[list[Problem]]
     rollout: NotRequired[str]
 
 
@@ -4467,6 +4469,7 @@ class DeploymentProgress(TypedDict):
     components: NotRequired[list[ComponentProgress]]
     failure: NotRequired[DeploymentFailure | None]
     rollback_leftovers: NotRequired[list[str]]
+    problems: NotRequired[list[Problem]]
     timeline: NotRequired[Timeline]
 
 
@@ -4508,6 +4511,7 @@ class DetectedComponent(TypedDict):
     container: NotRequired[ContainerOptions]
     rewrites: NotRequired[list[SourceRewrite]]
     rewrite_source: NotRequired[bool]
+    smoke_test: NotRequired[bool]
 
 
 @final
@@ -5764,6 +5768,7 @@ class Component(TypedDict):
     schedules: NotRequired[list[JobSchedule]]
     rewrites: NotRequired[list[SourceRewrite]]
     rewrite_source: NotRequired[bool]
+    smoke_test: NotRequired[bool]
 
 
 @final
@@ -5928,6 +5933,7 @@ class Plan(TypedDict):
     kept: NotRequired[list[KeptInstance]]
     settings: NotRequired[list[SettingChange]]
     declared: NotRequired[dict[str, str] | None]
+    smoke_tests: NotRequired[list[str]]
     placement: NotRequired[Placement]
     entry_providers: NotRequired[dict[str, str]]
     image_pins: NotRequired[dict[str, ImagePin]]

@@ -6,6 +6,7 @@ from typing import Protocol
 
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus
 from iarnet.models.app_details import AppDetails
+from iarnet.models.problem import Problem
 from iarnet.models.project import ProjectFilter
 from iarnet.models.source import GitSource
 
@@ -48,6 +49,10 @@ class AppRepository(Protocol):
 
     async def set_running(self, name: str, revision: int, commit: str, epoch: int) -> None:
         """Mark an app as running a revision, or raise `StaleEpoch` if a newer change has started."""
+        ...
+
+    async def set_problems(self, name: str, problems: tuple[Problem, ...], epoch: int) -> None:
+        """Replace the result of an app's last smoke test. Raises like `set_running`."""
         ...
 
     async def set_revision(self, name: str, revision: int, epoch: int, commit: str = "") -> None:

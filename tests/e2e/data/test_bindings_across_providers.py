@@ -1,20 +1,16 @@
 """A resource and its client on different providers: the local engine, a peer and a Kubernetes cluster."""
 
 from collections.abc import Iterator
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.support.node.busybox import application, worker
-from tests.support.node.cluster import ClusterNode, create_cluster, start_network
+from tests.support.node.cluster import ClusterNode
 from tests.support.node.harness import until
-from tests.support.node.mixed_network import forward_loopback_port
+from tests.support.node.other_provider import OtherProvider, run_with_provider
 from tests.support.providers.docker_engine import IMAGE
-from tests.support.providers.kubernetes_cluster import KubernetesCluster
-from tests.support.providers.kubernetes_links import link_hosts
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -39,53 +35,21 @@ binding:
   port: 8080
   env: {{VAULT_URL: "http://app:{{{{password}}}}@{{{{host}}}}:{{{{port}}}}/"}}
 """
-IMAGES = (IMAGE, DEFAULT_BASE_IMAGE)
 
 
 @pytest.fixture
-def type_settings(tmp_path: Path) -> dict[str, str]:
+def hub(request: pytest.FixtureRequest, kind: OtherProvider, tmp_path: Path) -> Iterator[ClusterNode]:
     (directory := tmp_path / "types").mkdir()
     (directory / "vault.yaml").write_text(TYPE)
-    return {"IARNET_RESOURCES__TYPE_DIR": str(directory)}
-
-
-@pytest.fixture
-def with_peer(tmp_path: Path, type_settings: dict[str, str]) -> Iterator[ClusterNode]:
-    with create_cluster(tmp_path / "nodes") as cluster:
-        hub = cluster.add_node_with_engine(None, IMAGES, **type_settings)
-        peer = cluster.add_node_with_engine(None, IMAGES, IARNET_SHARING__IMAGES=IMAGE)
-        peer.name = "other"
-        start_network(hub, peer)
-        hub.ok("network", "trust", "add", peer.name)
-        until(lambda: "other" in hub.ok("providers").out, "the peer's provider is listed")
-        yield hub
-
-
-@pytest.fixture
-def with_kubernetes(
-    kubernetes_cluster: KubernetesCluster, tmp_path: Path, type_settings: dict[str, str]
-) -> Iterator[ClusterNode]:
-    with ExitStack() as stack:
-        kube = stack.enter_context(kubernetes_cluster.scope())
-        namespace = kube.create_namespace()
-        kube.push_image(IMAGE)
-        cluster = stack.enter_context(create_cluster(tmp_path / "nodes"))
-        hub = cluster.add_node_with_engine(None, IMAGES, IARNET_BUILDS__REGISTRY=kube.registry, **type_settings)
-        stack.enter_context(link_hosts(kube, hub.host))
-        stack.enter_context(forward_loopback_port(hub.host, int(kube.registry.rpartition(":")[2])))
-        start_network(hub)
-        options = ("--kubeconfig", str(kube.kubeconfig), "--namespace", namespace)
-        hub.ok("providers", "create", "other", *options)
-        yield hub
+    with run_with_provider(request, kind, tmp_path / "nodes", IARNET_RESOURCES__TYPE_DIR=str(directory)) as made:
+        yield made
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("setup", ["with_peer", "with_kubernetes"])
+@pytest.mark.parametrize("kind", ["peer", "kubernetes"])
 def test_client_reaches_its_resource_from_every_provider(
-    request: pytest.FixtureRequest, setup: str, tmp_path: Path
+    hub: ClusterNode, kind: OtherProvider, tmp_path: Path
 ) -> None:
-    hub: ClusterNode = request.getfixturevalue(setup)
-
     def run_script(script: str) -> str:
         return hub.cli("exec", "-a", "caller", "web", "--", "sh", "-c", script).out.strip()
 
@@ -108,7 +72,7 @@ def test_client_reaches_its_resource_from_every_provider(
     hub.ok("apps", "move", "-a", "safe", "server", "--to=other")
     assert_connected()
     assert (hub.instances("caller"), run_script('echo "$VAULT_URL"')) == (instances, url)
-    assert read_connection()["forward_command"][0] == ("iarnet" if setup == "with_peer" else "kubectl")
+    assert read_connection()["forward_command"][0] == ("iarnet" if kind == "peer" else "kubectl")
     assert hub.ok("resources", "connect", "safe").out == "ok\n"
 
     hub.ok("deploy", "caller", "--set=web.placement.provider=local-docker")

@@ -8662,6 +8662,12 @@ export interface components {
              */
             skip_rollout?: boolean;
             /**
+             * Strict
+             * @description Smoke test all components, and fail if the application has a problem.
+             * @default false
+             */
+            strict?: boolean;
+            /**
              * Pull
              * @description Resolve the tags of images again, and rebuild on the latest base images.
              * @default false
@@ -10086,6 +10092,7 @@ export interface components {
          *     as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
          *     With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
          *     With `memory_burst`, the memory in `resources` is only a reservation, which an instance may exceed.
+         *     With `smoke_test`, a deployment requests the first pages of a new image and reads its first log lines.
          */
         Component: {
             /**
@@ -10252,6 +10259,11 @@ export interface components {
              * @default true
              */
             rewrite_source: boolean;
+            /**
+             * Smoke Test
+             * @default true
+             */
+            smoke_test: boolean;
         };
         /**
          * ComponentEvidence
@@ -11790,7 +11802,7 @@ export interface components {
          * @description Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
          *
          *     `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled. `commit` is
-         *     the Git commit being deployed, once it is known.
+         *     the Git commit being deployed, once it is known. `problems` are those that the application had at its end.
          */
         DeploymentProgress: {
             /**
@@ -11835,6 +11847,11 @@ export interface components {
              * @default []
              */
             rollback_leftovers: string[];
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["Problem"][];
             /**
              * @default {
              *       "steps": [],
@@ -12006,6 +12023,11 @@ export interface components {
              * @default true
              */
             rewrite_source: boolean;
+            /**
+             * Smoke Test
+             * @default true
+             */
+            smoke_test: boolean;
         };
         /**
          * DetectedDag
@@ -16394,7 +16416,7 @@ export interface components {
          *     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
          *     whose host is its address. `image_pins` has the digest or ID of each component's prebuilt image, where known.
          *     `settings` lists how the application's settings differ from its `iarnet.yaml`. `declared` has the digests of the
-         *     file's entries, unless they are already recorded.
+         *     file's entries, unless they are already recorded. `smoke_tests` names the components that are tested afterward.
          */
         Plan: {
             /**
@@ -16438,6 +16460,11 @@ export interface components {
             declared: {
                 [key: string]: string;
             } | null;
+            /**
+             * Smoke Tests
+             * @default []
+             */
+            smoke_tests: string[];
             /**
              * @default {
              *       "assignments": [],
@@ -18417,7 +18444,7 @@ export interface components {
         };
         /**
          * ReleasePhase
-         * @description What runs before the instances of a new revision start. An empty argument vector means no command.
+         * @description The commands that run before the instances of a new revision start. An empty argument vector means none.
          *
          *     Attributes:
          *         migration: The migration command of the project's framework, as the analysis has detected it.
@@ -23176,7 +23203,8 @@ export interface components {
          * @description Result of a deployment, stop or deletion.
          *
          *     `addresses` holds the published URL of each component, and `on_all_interfaces` those that are not limited to one
-         *     address of the host. `rollout` is the ID of the application's open rollout, if it has one.
+         *     address of the host. `rollout` is the ID of the application's open rollout, if it has one. With `problems`, the
+         *     application runs, but does not work as its users expect.
          */
         ChangeResult: {
             /**
@@ -23215,6 +23243,11 @@ export interface components {
              * @default []
              */
             notes: string[];
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["Problem"][];
             /**
              * Rollout
              * @default

@@ -63,7 +63,8 @@ export function Problem({ error, title, tone = "danger", action, className }: Pr
   const problem = toProblem(error);
   const own = OWN_MESSAGES.get(problem.code);
   const hint = own ? t(own.hint) : problem.hint;
-  const message = own ? [t(own.title)] : [summarizeError(problem.code), problem.detail];
+  const summary = summarizeError(tone === "warning" ? "SmokeTestFailed" : problem.code);
+  const message = own ? [t(own.title)] : [summary, problem.detail];
   const [headline = "", ...details] = [title ?? "", ...message].filter(Boolean);
   const places = new Set([problem.component, problem.where].filter(Boolean));
   return (

@@ -66,6 +66,7 @@ API = Component(
         SourceRewrite(file="b", new="b", reason="c", container_file=ContainerFile(name="c", path="/c", value="")),
     ),
     rewrite_source=False,
+    smoke_test=False,
     placement=PlacementConstraints(
         providers=("a", "b"),
         regions=("eu",),

@@ -17,6 +17,7 @@ import {
   TemporalLink,
 } from "@/components";
 import { isResource } from "@/features/app/lifecycle";
+import { ProblemList } from "../app/ProblemList";
 import { appQuery } from "@/features/app/queries";
 import { KeepContainersPrompt, SavedFilesCard } from "@/features/app/SavedFiles";
 import { formatCommit } from "@/lib/format";
@@ -125,6 +126,7 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
       {progress.failure && (
         <FailureCard id={id} failure={newer ? { ...progress.failure, hint: "" } : progress.failure} />
       )}
+      <ProblemList problems={progress.problems} />
       {progress.failure?.where === "keep_containers" && latest?.id === id && (
         <KeepContainersPrompt app={app} cause={cause} />
       )}
@@ -179,6 +181,7 @@ function useProgress(deployment: Deployment): Progress {
     step: "",
     components: [],
     rollback_leftovers: [],
+    problems: [],
     timeline,
   };
   const stored = deployment.progress;

@@ -140,6 +140,7 @@ export const en = {
     stopping: "Stop",
     deleting: "Delete",
     "creating databases": "Create databases",
+    testing: "Smoke test",
     "cleaning up": "Clean up",
     "rolling back": "Roll back",
   },

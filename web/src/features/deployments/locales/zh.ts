@@ -142,6 +142,7 @@ export const zh: Translation<typeof en> = {
     stopping: "停止",
     deleting: "删除",
     "creating databases": "创建数据库",
+    testing: "冒烟测试",
     "cleaning up": "清理",
     "rolling back": "回滚",
   },

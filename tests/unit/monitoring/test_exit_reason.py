@@ -2,7 +2,7 @@
 
 import pytest
 
-from activities.startup.exit_reason import find_exit_reason
+from iarnet.monitoring.exit_reason import find_exit_reason
 
 GUNICORN = """
 [2026-12-20 18:17:06 +0000] [8] [ERROR] Exception in worker process

@@ -1,0 +1,1 @@
+"""The smoke test of a deployed application: its first pages and log lines (decision 0292)."""

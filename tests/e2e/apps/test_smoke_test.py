@@ -1,0 +1,58 @@
+"""An application that starts but does not work is reported as running with problems."""
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from tests.support.node.broken_site import PROBLEM_CODES, create_broken_site
+from tests.support.node.harness import HTTP, NodeProcess
+from tests.support.node.other_provider import OtherProvider, run_with_provider
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+
+
+def list_codes(node: NodeProcess, app: str) -> list[str]:
+    return [each["code"] for each in node.api("GET", f"/api/v1/apps/{app}").json()["problems"]]
+
+
+def test_problems_are_reported_until_their_remedy_is_applied(running: NodeProcess, repositories: Path) -> None:
+    app, source = f"broken-{running.name}", create_broken_site(repositories / "site")
+    deployed = running.ok("deploy", source.url, "--name", app)
+    assert f"{app}: running, with problems" in deployed.out
+    assert "deploy succeeded" not in deployed.out
+    for output in (deployed.out, running.ok("status", app).out):
+        assert output.count("GET /site.css: 404") == output.count("| Error: MAIL_HOST is not set") == 1
+    assert "running, with problems" in running.ok("apps", "ls").out
+
+    # Deploying again does not hide what only the first lines of the log show.
+    again = running.ok("--json", "deploy", app).json
+    assert [each["code"] for each in again["result"]["problems"]] == list_codes(running, app) == PROBLEM_CODES
+
+    [remedy] = re.findall(r"`iarnet (deploy [^`]+…)`", deployed.out)
+    assert "deploy succeeded" in running.ok(*shlex.split(remedy.replace("…", "mail")), "--strict").out
+    assert list_codes(running, app) == []
+
+    # A strict deployment that breaks it again is rolled back.
+    failed = running.cli("deploy", app, "--strict", "--set=web.env.MAIL_HOST=")
+    assert (failed.code, "[SmokeTestFailed]" in failed.err, "GET /site.css: 404" in failed.out) == (1, True, True)
+    assert HTTP.get(f"{running.address(app)}/site.css").status_code == 200
+    assert list_codes(running, app) == []
+
+    running.ok("deploy", app, "--strict", "--set=web.smoke_test=false")
+    assert HTTP.get(f"{running.address(app)}/site.css").status_code == 404
+    assert list_codes(running, app) == []
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("kind", ["peer", "kubernetes"])
+def test_problems_are_found_on_another_provider(
+    request: pytest.FixtureRequest, kind: OtherProvider, tmp_path: Path
+) -> None:
+    source = create_broken_site(tmp_path / "site", placement="{provider: other}")
+    with run_with_provider(request, kind, tmp_path / "nodes") as hub:
+        result = hub.ok("--json", "deploy", source.url).json["result"]
+        assert [each["code"] for each in result["problems"]] == PROBLEM_CODES, result
+        hub.ok("deploy", "site", "--strict", "--set=web.env.MAIL_HOST=mail")
