@@ -3,8 +3,8 @@
 import sqlalchemy as sa
 from alembic import op
 
-revision = "0156_from_0155"
-down_revision = "0155_from_0154"
+revision = "0157_from_0156"
+down_revision = "0156_from_0155"
 
 
 def upgrade() -> None:
