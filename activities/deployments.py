@@ -13,6 +13,7 @@ from iarnet.analysis.service.cache import find_analysis
 from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.environments.preview_databases import needs_databases
 from iarnet.apps.prepare.revisions import revert_overrides
+from iarnet.apps.smoke_test.diagnosis import diagnose_failure
 from iarnet.data.resources.hints import adapt_failure
 from iarnet.errors import (
     ConfirmationRequired,
@@ -153,8 +154,8 @@ class DeploymentRecordActivities:
             if any(each.is_default for each in domains) and await self._default_domains.settle(deployment.app):
                 with suppress(GatewayError, ProviderUnavailable):  # it catches up when it returns
                     await self._gateway.refresh(deployment.app)
-        problems = await self._record_problems(finish, running) if is_deployed else ()
-        progress = finish.progress.model_copy(update={"problems": problems}) if is_deployed else finish.progress
+        problems = await (self._record_problems(finish, running) if is_deployed else self._explain_failure(finish))
+        progress = finish.progress.model_copy(update={"problems": problems})
         await self._store.deployments.finish(deployment.id, finish.status, progress, finish.failure)
         fault_injection.crash_if_fault_armed("deployment.finished")
         if app_exists:
@@ -164,7 +165,7 @@ class DeploymentRecordActivities:
             for domain in domains:
                 await self._on_domain_removed(domain.host)
         detail = f": {finish.failure.message}" if finish.failure else ""
-        if problems:
+        if problems and is_deployed:
             detail = ", with problems: " + " ".join(f"{each.component}: {each.message}" for each in problems)
         if leftovers := finish.progress.rollback_leftovers:
             detail += f"; not rolled back: {'; '.join(leftovers)}"
@@ -197,6 +198,13 @@ class DeploymentRecordActivities:
             app = app.model_copy(update={"problems": finish.smoke_test.problems})
         revision = await self._store.revisions.get(app.name, finish.progress.revision)
         return list_app_problems(app, revision, running) if revision else ()
+
+    async def _explain_failure(self, finish: FinishChangeInput) -> tuple[Problem, ...]:
+        """Return the problems that a strict deployment has failed on, or that the failed instance's log shows."""
+        if finish.progress.problems or not (finish.failure and finish.failure.log):
+            return finish.progress.problems
+        revision = await self._store.revisions.get(finish.deployment.app, finish.progress.revision)
+        return diagnose_failure(revision, finish.failure) if revision else ()
 
     async def _wait_for_certificates(self, app: str) -> None:
         """Give new default domains a moment, so that the result can name them."""

@@ -72,6 +72,7 @@ def follow_run(session: CliSession, run: schemas.RunAccepted) -> RunOutcome:
         for leftover in outcome.progress["rollback_leftovers"]:
             session.output.print_note(f"not rolled back: {leftover}", style="yellow")
         if not session.output.json:
+            _print_plan_warnings(session, outcome.progress)
             print_problems(session.output, outcome.progress["problems"])
         if run["url"] and not session.output.json:
             session.output.print_note(_describe_temporal_link(session, run))
@@ -129,6 +130,15 @@ def stream_with_reconnect(session: CliSession, connect: Callable[[], Iterator[T]
             if time.monotonic() - lost_at > _RECONNECT_TIMEOUT_S:
                 raise
             time.sleep(_RECONNECT_DELAY_S)
+
+
+def _print_plan_warnings(session: CliSession, progress: schemas.DeploymentProgress) -> None:
+    """Print the warnings of a failed deployment's plan, which may name the cause. Its result has none."""
+    if progress["failure"] and progress["revision"]:
+        with suppress(IarnetError):
+            for note in session.client.get("deployments", progress["deployment_id"], "plan")["notes"]:
+                if note.startswith("warning: "):
+                    session.output.print_note(note, style="yellow")
 
 
 def _title(run: schemas.RunAccepted) -> str:

@@ -99,7 +99,8 @@ class DeploymentProgress(Value):
     """Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
 
     `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled. `commit` is
-    the Git commit being deployed, once it is known. `problems` are those that the application had at its end.
+    the Git commit being deployed, once it is known. `problems` are those that the application had at its end,
+    or that explain its failure.
     """
 
     app: AppName

@@ -1,5 +1,6 @@
 """A developer deploys a new Django project without settings, uploads a file, and then follows the warnings."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -31,6 +32,7 @@ def test_new_project(tmp_path: Path, docker_url: str) -> None:
         first = node.ok("deploy", source.url, timeout_s=600)
         for warning in ("Debug mode is on", "SECRET_KEY is in the repository"):
             assert (first.out + first.err).count(warning) == 1
+        assert re.findall(r"^problem: .*\[(.+)\]$", first.out, re.MULTILINE) == ["debug-page"]
         url, page = node.ok("open", "lab").out.strip(), browser.new_page()
         create = ("python", "manage.py", "createsuperuser", "--noinput", "--username=ada", "--email=ada@example.org")
         node.ok("exec", "-a", "lab", "web", "--", "env", f"DJANGO_SUPERUSER_PASSWORD={PASSWORD}", *create)
@@ -47,7 +49,7 @@ def test_new_project(tmp_path: Path, docker_url: str) -> None:
 
         # The next commit turns debug mode off. The remaining warning is not repeated, but `status` has it.
         source.replace("lab/settings.py", "DEBUG = True", "DEBUG = False").commit()
-        second = node.ok("deploy", "lab", timeout_s=600)
+        second = node.ok("deploy", "lab", "--strict", timeout_s=600)
         assert ["SECRET_KEY" in each.out + each.err for each in (second, node.ok("status", "lab"))] == [False, True]
         page.goto(f"{url}/admin/notes/note/1/change/")
         page.get_by_role("link", name="note.html").click()

@@ -513,8 +513,7 @@ class ChangeSaga:
             summary=f"record: {status}",
             **FINISH_CHANGE_OPTIONS,
         )
-        if status == "succeeded":
-            self.tracker.set_problems(result.problems)
+        self.tracker.set_problems(result.problems)
         await self._release_hold(deployment, status, failure)
         if result.rollout:
             await workflow.execute_local_activity_method(

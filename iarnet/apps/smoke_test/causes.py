@@ -39,6 +39,8 @@ _PATTERNS: dict[CauseCode, tuple[str, ...]] = {
         rf"\bModuleNotFoundError: No module named {_NAME}",
         rf"\bError(?: \[\w+\])?: Cannot find (?:module|package) {_NAME}",
         rf"\bNoClassDefFoundError: {_NAME}",
+        rf"\bbecause {_NAME} is not installed",  # Django's system checks
+        rf"\bError: Please install {_NAME} package",  # Sequelize
     ),
     "missing-file": (
         rf"\bFileNotFoundError: .{{0,60}}directory: {_NAME}",

@@ -11,12 +11,15 @@ import httpx
 from iarnet.analysis.service_catalog import BACKING_SERVICES
 from iarnet.apps.smoke_test.causes import Cause, find_causes
 from iarnet.apps.smoke_test.visit import Fetched, has_same_origin
+from iarnet.errors import InstanceExited, NotReady
 from iarnet.models.analysis import AnalysisWarning, format_location
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
+from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.problem import Problem
 from iarnet.monitoring.exit_reason import find_exit_reason
 from iarnet.planning.release_phase import suggest_schema_setting
+from iarnet.planning.smoke_tests import is_smoke_tested
 
 _LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1", "[::1]", "0.0.0.0")
 _PRIVATE_ADDRESS = re.compile(r"(?:10|172\.(?:1[6-9]|2\d|3[01])|192\.168)\.[\d.]+")
@@ -30,6 +33,8 @@ _DEBUG_PAGES = {
 }
 _TAG = re.compile(r"<[^<>]{0,2000}>")
 _EXTERNAL_CAUSES = ("missing-table", "connection-refused", "unknown-host", "database-login")
+_START_FAILURES = (InstanceExited.__name__, NotReady.__name__)
+_OVERRIDE_KEY = re.compile(r"--set ([\w.-]+)=")
 _MAX_EVIDENCE, _MAX_EVIDENCE_CHARS = 4, 400
 
 
@@ -86,6 +91,16 @@ def diagnose(seen: Observation) -> list[Problem]:
         *_check_assets(seen),
         *_check_debug(seen),
     ]
+
+
+def diagnose_failure(revision: Revision, failure: DeploymentFailure) -> tuple[Problem, ...]:
+    """Return the problems in the log of an instance that did not start, except those that the hint solves."""
+    component = revision.get_component(failure.component)
+    if component is None or failure.code not in _START_FAILURES or not is_smoke_tested(component):
+        return ()
+    problems = diagnose(Observation(revision=revision, component=component, log=failure.log))
+    offered = set(_OVERRIDE_KEY.findall(failure.hint))
+    return tuple(each for each in problems if offered.isdisjoint(_OVERRIDE_KEY.findall(each.remedy)))
 
 
 def _explain_causes(seen: Observation, failed: Sequence[Fetched]) -> Iterator[Problem]:

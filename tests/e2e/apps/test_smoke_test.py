@@ -1,5 +1,6 @@
 """An application that starts but does not work is reported as running with problems."""
 
+import json
 import re
 import shlex
 from pathlib import Path
@@ -9,6 +10,8 @@ import pytest
 from tests.support.node.broken_site import PROBLEM_CODES, create_broken_site
 from tests.support.node.harness import HTTP, NodeProcess
 from tests.support.node.other_provider import OtherProvider, run_with_provider
+from tests.support.node.repository import repository
+from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -43,6 +46,17 @@ def test_problems_are_reported_until_their_remedy_is_applied(running: NodeProces
     running.ok("deploy", app, "--strict", "--set=web.smoke_test=false")
     assert HTTP.get(f"{running.address(app)}/site.css").status_code == 404
     assert list_codes(running, app) == []
+
+
+def test_a_failed_start_shows_its_cause_and_the_warnings(running: NodeProcess, repositories: Path) -> None:
+    service = {"image": IMAGE, "ports": ["8080"], "volumes": ["/srv/measurements:/data"]}
+    command = ["sh", "-c", "echo \"Error: Cannot find module 'ejs'\"; exit 1"]
+    compose = json.dumps({"services": {"web": service | {"command": command}}})
+    source = repository(repositories / "site", **{"compose.yaml": compose})
+    failed = running.cli("deploy", source.url, "--name", f"exits-{running.name}")
+    assert failed.code == 1
+    assert "problem: web: The module ejs is not installed." in failed.out
+    assert failed.err.count("/srv/measurements") == 1
 
 
 @pytest.mark.slow
