@@ -83,10 +83,11 @@ def infer_component_kind(command: str) -> ComponentKind | None:
 
 def split_command(command: str) -> list[str]:
     """Return the arguments of the last simple command, without assignments and wrappers (`exec`, `poetry run`)."""
+    last = re.split(r"&&|;", command[:MAX_COMMAND_CHARS])[-1]
     try:
-        parts = shlex.split(re.split(r"&&|;", command[:MAX_COMMAND_CHARS])[-1])
-    except ValueError:
-        parts = command[:MAX_COMMAND_CHARS].split()
+        parts = shlex.split(last)
+    except ValueError:  # The end of a quoted script, as in `sh -c "a && b"`.
+        parts = last.rstrip("\"'").split()
     while parts and (parts[0] in ("exec", "env", "dumb-init", "tini", "--") or _ASSIGNMENT.match(parts[0])):
         parts = parts[1:]
     while (
