@@ -95,7 +95,9 @@ def _system_packages_step(build: PythonBuild) -> str | None:
 
 def _install_manager_step(build: PythonBuild) -> str | None:
     """Install the package manager outside the virtual environment that it populates."""
-    return None if build.manager == "pip" else instructions.format_run_instruction("pip", "install", build.manager)
+    # PDM sets no upper bounds, and fails with some later releases of its dependencies.
+    package = "pdm[locked]" if build.manager == "pdm" else build.manager
+    return None if build.manager == "pip" else instructions.format_run_instruction("pip", "install", package)
 
 
 def _dependency_steps(build: PythonBuild) -> list[str]:

@@ -346,7 +346,8 @@ LOCKED_PYPROJECT = PYPROJECT.replace("[]", json.dumps(PINS)).replace("3.9", "3.1
 def test_added_server_keeps_the_locked_versions(
     engine: docker.DockerClient, command: str, lock: str, manifest: str, text: str
 ) -> None:
-    steps = f"FROM python:3.12-slim\nRUN pip install {command.split()[0]}\nWORKDIR /app\nCOPY . .\nRUN {command}\n"
+    tool = command.split()[0].replace("pdm", "pdm[locked]")
+    steps = f"FROM python:3.12-slim\nRUN pip install {tool}\nWORKDIR /app\nCOPY . .\nRUN {command}\n"
     with built_image(engine, {manifest: text}, steps) as tag:
         content = engine.containers.run(tag, ["cat", lock], remove=True).decode()
     # An import that the lock file lacks must not make pip ask for its hash.
