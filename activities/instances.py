@@ -122,7 +122,9 @@ class InstanceActivities:
             try:
                 await deliver_image(provider, self._images, spec.image, spec.image_pin, spec.project)
                 await self._firewall.prepare_start(provider, spec)
-                runner = ReleaseRunner(self._store, provider, spec, self._handling, self._firewall.prepare_start)
+                runner = ReleaseRunner(
+                    self._store, provider, spec, self._handling, self._firewall.prepare_start, self._logs
+                )
                 release_notes = await runner.run(op_input.operation.release_steps)
                 await self._record_job(spec, is_complete=False)  # even one that fails may have migrated something
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):

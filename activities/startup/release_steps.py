@@ -2,7 +2,7 @@
 
 import tarfile
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, nullcontext
 from dataclasses import dataclass
 from posixpath import dirname
 from tempfile import TemporaryFile
@@ -16,6 +16,7 @@ from iarnet.models.release_phase import ReleaseStep, format_history_key
 from iarnet.models.resources import MIB
 from iarnet.models.written_files import FileQuery
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
+from iarnet.monitoring.log_collector import AppLogCollector
 from iarnet.planning.release_phase import describe_step
 from iarnet.providers.base import Provider
 from iarnet.providers.capabilities import get_written_files
@@ -36,6 +37,7 @@ class ReleaseRunner:
     spec: InstanceSpec
     expect_events: ExpectEvents
     prepare_start: Callable[[Provider, InstanceSpec], Awaitable[None]]
+    logs: AppLogCollector | None
 
     async def run(self, steps: Sequence[ReleaseStep]) -> list[str]:
         """Run the steps that have not completed, in order, and return notes for the user. Idempotent.
@@ -57,7 +59,8 @@ class ReleaseRunner:
                     notes += await self._complete(job, step)
                     await self.store.apps.record_job(job.app, key, step.version, is_complete=True)
                 if (found := await self.provider.inspect(name)) and found.spec_hash == job.spec_hash:
-                    await self.provider.remove(name, job.epoch)
+                    async with self.logs.retain_during_removal(self.provider, found) if self.logs else nullcontext():
+                        await self.provider.remove(name, job.epoch)
         return notes
 
     def _build_job(self, step: ReleaseStep) -> InstanceSpec:
@@ -79,6 +82,8 @@ class ReleaseRunner:
             started = await self.provider.deploy(job)
             await wait_for_instance(self.provider, job, "completed", started, self.prepare_start)
         except (InstanceExited, NotReady) as error:
+            if step.warning:
+                return [step.warning]
             exited = await self.provider.inspect(job.name)
             if step.kind == "migration" and exited and exited.exit_code == _COMMAND_NOT_FOUND:
                 return [

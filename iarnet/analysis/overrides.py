@@ -555,7 +555,11 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "session_affinity": lambda _, value: {"session_affinity": None if value == "none" else value},
     "keep_alive": lambda _, value: {"keep_alive": _parse_boolean(value)},
     "kind": _override_kind,
-    "image": lambda _, value: {"image": value, "build": None},
+    "image": lambda c, value: {
+        "image": value,
+        "build": None,
+        "release": c.release.model_copy(update={"migration": ()}),
+    },
     "pull_policy": lambda _, value: {"pull_policy": value},
     "command": _override_command,
     "release_command": lambda c, value: {"release": set_release_command(c.release, "release_command", value)},

@@ -4,7 +4,7 @@ from typing import Literal
 
 from iarnet.models.base import Value
 
-StepKind = Literal["migration", "release", "setup"]
+StepKind = Literal["check", "migration", "release", "setup"]
 
 
 class ReleasePhase(Value):
@@ -28,11 +28,15 @@ class ReleasePhase(Value):
 
 
 class ReleaseStep(Value):
-    """One command of a plan's release phase. Its completion is recorded as `version`, so that it is not repeated."""
+    """One command of a plan's release phase. Its completion is recorded as `version`, so that it is not repeated.
+
+    A `check` looks for pending migrations. If it fails, the change continues with its `warning`.
+    """
 
     kind: StepKind
     command: tuple[str, ...]
     version: str
+    warning: str = ""
     keeps_entrypoint: bool = False
 
 

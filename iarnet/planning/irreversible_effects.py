@@ -47,7 +47,7 @@ def _describe_effects(
     if operation.kind == "deploy" and spec and not operation.is_skipped:
         if spec.kind == "job":
             yield f"any side effects of job {spec.component}"
-        for step in operation.release_steps:
+        for step in (each for each in operation.release_steps if each.kind != "check"):
             yield f"any side effects of the {step.kind} command of {spec.component}"
         for writable in (volume.name for volume in spec.volumes if not volume.read_only):
             yield f"any writes by {spec.component} to volume {writable}"

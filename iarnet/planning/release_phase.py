@@ -21,6 +21,10 @@ _URL_HOST = re.compile(r"([\w+:]{1,40})://(?:[^/]*@)?(\[[^\]]*\]|[^/:?;,]*)")
 _SQL_SCHEME = re.compile(r"(?i)postg|pgsql|mysql|mariadb|trilogy|mssql|sqlserver|oracle|cockroach|libsql|ecto")
 _HOST_VARIABLE = re.compile(r"(?:^|_)(DB|DATABASE|PG|POSTGRES(QL)?|MYSQL|MARIADB|SQL|RDS)_*(HOST(NAME)?|SERVER)$")
 _LOCAL_HOSTS = ("", "localhost", "127.0.0.1", "[::1]")
+_CHECKS = {
+    "manage.py migrate --noinput": "manage.py migrate --check",
+    "prisma migrate deploy": "prisma migrate status",
+}
 _INTERACTIVE = re.compile(r"createsuperuser")
 _MIGRATION = re.compile(r"migrat|upgrade")
 
@@ -65,11 +69,13 @@ class ReleasePlanner:
         version = _compute_version(self.revision, component)
         if release.migration and release.migrate != "never" and self._is_due(component, "migration", is_empty):
             if external and release.migrate == "internal":
-                yield (
+                warning = (
                     f"{WARNING_PREFIX}{name} uses an external database ({external}), so pending migrations are not "
                     f"applied. To run `{format_command(release.migration)}` on it with each new revision, run "
                     f"`{deploy} {name}.release_command=auto`."
                 )
+                check = self._build_step(component, "check", _convert_to_check(release.migration), version)
+                yield check.model_copy(update={"warning": warning}) if check.command else warning
             else:
                 yield self._build_step(component, "migration", release.migration, version)
         if release.command and self._is_due(component, "release", is_empty):
@@ -136,6 +142,8 @@ class ReleasePlanner:
         old = self.previous and self.previous.get_component(name)
         has_run = any(each.startswith(version) for each in history.completed)
         if self._is_repeat or has_run or (old and old.replicas and old.release.setup == release.setup):
+            return
+        if self.request.cause == "start" and self.previous is None and not all(is_empty):  # restored from a backup
             return
         # Data that precedes the application, such as kept volumes, may have been set up already.
         is_first = self.previous is None and self.revision.number == 1 and not self.histories
@@ -230,6 +238,13 @@ def describe_step(step: ReleaseStep) -> str:
 def format_command(argv: Sequence[str]) -> str:
     """Return an argument vector as the text that a user would type in a shell."""
     return argv[2] if len(argv) == 3 and tuple(argv[:2]) == ("/bin/sh", "-c") else shlex.join(argv)
+
+
+def _convert_to_check(migration: Sequence[str]) -> tuple[str, ...]:
+    """Return the read-only command that fails if migrations are pending, or `()` if the tool has none."""
+    text = format_command(migration)
+    found = (text.removesuffix(old) + new for old, new in _CHECKS.items() if text.endswith(old))
+    return next((("/bin/sh", "-c", check) for check in found), ())
 
 
 def _list_databases(revision: Revision, component: Component) -> list[Component]:

@@ -29,6 +29,7 @@ def check_release_phase(cli: Callable[..., CommandResult], directory: Path, **ke
     }
     source = application(directory, server(**own, **keys))
     assert change("deploy", source.url, "--name", app) == ["one"]
+    assert "one" in cli("logs", app).out.split()
     setup = "web.setup_command=echo setup >> /data/runs"
     assert change("deploy", app, "--set", setup) == ["one", "setup"]
     assert change("deploy", app, "--set", setup, "--set", "web.env.VERSION=two") == ["one", "setup", "two"]

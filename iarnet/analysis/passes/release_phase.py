@@ -38,6 +38,8 @@ def add_release_phases(files: RepoFiles, app: AppDraft) -> None:
     for draft in sorted(app.drafts, key=lambda each: (each.kind != "web", each.kind not in SERVER_KINDS)):
         is_server = bool(draft.profile and draft.build and draft.kind in ("web", "api"))
         declared = claim(draft, draft.facts.get("pre_deploy_command", ""))
+        if draft.generated_dockerfile and draft.profile and draft.profile.ecosystem == "python":
+            declared = _WRAPPER.sub("", declared)  # the image has the packages on its PATH, but not the tool
         migration = claim(draft, draft.profile.migration_command) if draft.profile and is_server else ""
         is_migrated = migration and (_runs_migrations(files, declared) or _is_migrated_at_start(files, app, draft))
         mentioned = find_setup_commands(files, draft) if is_server else ()

@@ -74,7 +74,8 @@ _DATABASE_NAME = re.compile(r"(?im)^\s{0,9}(?:USE|CREATE DATABASE(?: IF NOT EXIS
 def _runs_migrations(draft: ComponentDraft) -> bool:
     build = draft.build
     start = ((build and build.dockerfile_inline) or "").rpartition("CMD ")[2]
-    return runs_migrations(start) or bool(draft.profile and draft.profile.migration_command)
+    commands = (start, draft.facts.get("pre_deploy_command", ""), draft.facts.get("release_command", ""))
+    return any(map(runs_migrations, commands)) or bool(draft.profile and draft.profile.migration_command)
 
 
 def _select_scripts(files: RepoFiles) -> Iterator[tuple[str, str]]:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from iarnet.data.resources.changes import find_resource_app
 from iarnet.models.backup import Backup
+from iarnet.models.release_phase import StepKind, format_history_key
 from iarnet.planning.completed_jobs import list_changed_jobs
 from iarnet.store.base import Store
 
@@ -50,5 +51,12 @@ async def _find_newer_jobs(store: Store, backup: Backup, name: str) -> NewerJobs
         return None
     added = {c.name for c in current.components if c.kind == "job" and not earlier.get_component(c.name)}
     names = sorted((added | list_changed_jobs(earlier, current)) & app.completed_jobs.keys())
+    kinds: tuple[StepKind, ...] = ("migration", "release")
+    names += [
+        f"{c.name} (its release phase)"
+        for c in current.components
+        if current.images[c.name] != earlier.images.get(c.name)
+        and any(format_history_key(c.name, kind) in app.completed_jobs for kind in kinds)
+    ]
     has_rollout = await store.rollouts.get_open(name) is not None
     return NewerJobs(name, tuple(names), earlier.number, current.number, has_rollout) if names else None

@@ -45,8 +45,10 @@ from django.core.management.commands import migrate
 class Command(migrate.Command):
     def handle(self, *args, **options):
         super().handle(*args, **options)
-        Group.objects.create(name=uuid.uuid4().hex)
+        if not options["check_unapplied"]:
+            Group.objects.create(name=uuid.uuid4().hex)
 """
+_MIGRATION = "from django.db import migrations\nclass Migration(migrations.Migration): pass\n"
 _FLASK = """
 import sqlite3
 from flask import Flask
@@ -113,12 +115,21 @@ def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProce
     assert "OSError: no way" in failed.err
     assert (running.instances("lab"), count_runs()) == (serving, "2")
 
-    source.write("lab/migrations/0001_a.py", "from django.db.migrations import Migration").commit()
-    external = running.ok("deploy", "lab", "--set", "web.env.DATABASE_URL=postgres://lab@db.invalid/lab")
-    consented = running.cli(*find_remedy(external, "release_command"))
-    assert consented.code != 0
-    assert "its migration command" in consented.err
-    assert "db.invalid" in consented.err
+    # A component is known by its name, so its address stands for another host.
+    instances = running.api("GET", "/api/v1/apps/lab/instances").json()["instances"]
+    [address] = [each["address"] for each in instances if each["component"] == "postgres"]
+    url = running.ok("exec", "-a", "lab", "web", "--", "printenv", "DATABASE_URL").out.strip()
+    running.api(
+        "PUT", "/api/v1/secrets/lab-url", {"value": url.replace("@postgres", f"@{address}")}
+    ).raise_for_status()
+    source.write("lab/migrations/0001_a.py", _MIGRATION).commit()
+    external = running.ok("deploy", "lab", "--secret", "web.env.DATABASE_URL=lab-url")
+    assert count_runs() == "2"
+    running.ok(*find_remedy(external, "release_command"))
+    assert count_runs() == "3"
+    source.write("lab/views.py", "# No migration is pending.").commit()
+    current = running.ok("deploy", "lab", "--set", "web.release_command=")
+    assert ("external database" in current.out + current.err, count_runs()) == (False, "3")
 
 
 @pytest.mark.slow

@@ -133,6 +133,7 @@ def test_setup_commands_are_only_offered(files: dict[str, str], remedies: list[s
     "files",
     [
         {"Procfile": FILES["Procfile"] + "release: alembic upgrade heads\n"},
+        {"Procfile": FILES["Procfile"] + "release: poetry run alembic upgrade heads\n"},
         {"fly.toml": '[deploy]\nrelease_command = "alembic upgrade heads"\n'},
         {"railway.json": '{"deploy": {"preDeployCommand": ["alembic upgrade heads"]}}'},
         {"render.yaml": "services: [{type: web, name: web, preDeployCommand: alembic upgrade heads}]"},

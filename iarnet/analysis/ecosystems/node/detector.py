@@ -367,6 +367,8 @@ def _build_options(
     step = (
         migration_commands.node_migration_command(files, project) if port and process.serving.output is None else ""
     )
+    # The scripts of a release command may use any package.
+    release = _RELEASE_LINE.search(files.text(join_path(project.working_dir, "Procfile")) or "")
     build_runs_app = framework is not None and framework.serves_html and process.serving.output is None
     return NodeBuild(
         version=project.version,
@@ -397,8 +399,9 @@ def _build_options(
         ),
         prune=process.serving.output is None
         and has_manifest
+        and not release
         and not _needs_dev_dependencies(project, executable, step),
-        manager_at_run=_needs_package_manager(files, project, process),
+        manager_at_run=_needs_package_manager(files, project, f"{process.command} {release[0] if release else ''}"),
         system_packages=("openssl",)
         if "@prisma/client" in project.all_dependencies or "prisma" in project.all_dependencies
         else (),
@@ -436,9 +439,12 @@ def _build_script(project: NodeProject, framework: NodeFramework | None) -> str 
     return default if default in docs_scripts else next((name for name in docs_scripts if "build" in name), default)
 
 
-def _needs_package_manager(files: RepoFiles, project: NodeProject, process: NodeProcess) -> bool:
-    """Return whether the start command or the code calls a package manager that Node.js doesn't include."""
-    if re.search(r"\b(?:pnpm|yarn|bun)\b", process.command):
+_RELEASE_LINE = re.compile(r"^release:.*", re.MULTILINE)
+
+
+def _needs_package_manager(files: RepoFiles, project: NodeProject, commands: str) -> bool:
+    """Return whether the commands or the code call a package manager that Node.js doesn't include."""
+    if re.search(r"\b(?:pnpm|yarn|bun)\b", commands):
         return True
     call_pattern = rf"\b(?:exec|spawn)\w{{0,12}}\(\s{{0,9}}[\"'`]{project.manager}\b"
     return project.manager != "npm" and any(files.grep(call_pattern, project.root, SOURCE_SUFFIXES))
