@@ -98,7 +98,7 @@ def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProce
     )
     running.ok("deploy", source.url, "--name", "lab", "--set", "web.replicas=2", "--set", "web.stop_grace_period=0s")
     assert count_runs() == "1"
-    assert {each["restarts"] for each in running.api("GET", "/api/v1/apps/lab").json()["components"]} == {0}
+    assert {each["restarts"] for each in running.api("GET", "/api/v1/apps/lab/usage").json()["instances"]} == {0}
     source.write("lab/views.py", "").commit()
     running.ok("deploy", "lab")
     assert count_runs() == "2"

@@ -111,5 +111,6 @@ def create_mixed_network(
         stack.enter_context(link_hosts(kube, controller.host, peer.host))
         stack.enter_context(forward_loopback_port(controller.host, int(kube.registry.rpartition(":")[2])))
         start_network(controller)
-        controller.ok("providers", "create", "k8s", "--kubeconfig", str(account.kubeconfig))
+        storage = f"--config-value=storage_class={kube.create_volumes()}"
+        controller.ok("providers", "create", "k8s", "--kubeconfig", str(account.kubeconfig), storage)
         yield Network(controller, peer, kube, namespace)
