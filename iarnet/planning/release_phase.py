@@ -220,14 +220,21 @@ def add_setup_hints(operations: Iterable[Operation], revision: Revision) -> tupl
     )
 
 
-def suggest_schema_setting(component: Component) -> str:
+def suggest_schema_setting(revision: Revision, component: Component) -> str:
     """Return the argument of `--set`, quoted for a shell, that is most likely to create a missing table."""
-    release = component.release
-    is_applied = release.migrate == "always" or (release.migrate == "internal" and bool(release.suggestions))
-    if release.migration and not is_applied:
-        return f"{component.name}.release_command=auto"
-    documented = "" if release.setup else _suggest_documented_setting(component)
-    return documented or f"{component.name}.release_command=COMMAND"
+    release, key = component.release, f"{component.name}.release_command"
+    values = {each.name: each.value or "" for each in component.env}
+    values |= {name: "postgres://unknown" for name in ("DATABASE_URL",) if values.get(name) == "{secret}"}
+    managed = [each.resource for each in revision.list_bindings(component.name) if each.port or each.mount]
+    is_withheld = release.migrate == "internal" and find_external_database(revision, component, values, managed)
+    if release.migration and (is_withheld or release.migrate == "never"):
+        return f"{key}=auto"
+    if not release.setup and (documented := _suggest_documented_setting(component)):
+        return documented
+    migration = format_command(release.migration)
+    # Django creates the tables of an application without migration files only on request.
+    is_django = migration.endswith("manage.py migrate --noinput")
+    return f"{key}={shlex.quote(f'{migration} --run-syncdb') if is_django else 'COMMAND'}"
 
 
 def describe_step(step: ReleaseStep) -> str:

@@ -153,7 +153,7 @@ def _explain(seen: Observation, cause: Cause) -> tuple[str, str]:
     app, name, subject, deploy = seen.revision.app, seen.component.name, cause.subject, seen.format_deploy()
     match cause.code:
         case "missing-table":
-            command = f"`iarnet deploy {app} --set {suggest_schema_setting(seen.component)}`"
+            command = f"`iarnet deploy {app} --set {suggest_schema_setting(seen.revision, seen.component)}`"
             return f"The database lacks {subject or 'migrations'}.", f"Create the schema: {command}."
         case "missing-variable":
             return (

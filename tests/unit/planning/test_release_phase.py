@@ -16,7 +16,12 @@ from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
-from iarnet.planning.release_phase import ReleasePlanner, add_release_steps, find_external_database
+from iarnet.planning.release_phase import (
+    ReleasePlanner,
+    add_release_steps,
+    find_external_database,
+    suggest_schema_setting,
+)
 
 FILES = {
     "requirements.txt": "flask\nalembic\npsycopg2\n",
@@ -111,6 +116,17 @@ def test_external_database(name: str, value: str, *, is_external: bool) -> None:
 def test_external_database_needs_consent(setting: str, kinds: list[str]) -> None:
     revision = build_revision(release_command=setting) if setting else build_revision()
     assert list_kinds(revision, None, external={"web": "DATABASE_URL"}) == kinds
+
+
+@pytest.mark.parametrize(
+    ("values", "setting"),
+    [({}, "COMMAND"), ({"release_command": "none"}, "auto"), ({"env__DB_HOST": "db.example.org"}, "auto")],
+)
+def test_remedy_for_a_missing_table_does_not_repeat_what_has_run(values: dict[str, str], setting: str) -> None:
+    revision = build_revision("one", None, **values)
+    web = revision.get_component("web")
+    assert web
+    assert suggest_schema_setting(revision, web) == f"web.release_command={setting}"
 
 
 @pytest.mark.parametrize(
