@@ -21,7 +21,7 @@ from iarnet.errors import (
     StoreUnavailable,
     error_from_details,
 )
-from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.deployment import DeploymentFailure, UnsetVariable
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 
@@ -63,6 +63,7 @@ def redact_error(error: IarnetError, redact: Callable[[str], str]) -> IarnetErro
         component=error.component,
         log=tuple(redact("\n".join(error.log)).split("\n")) if error.log else (),
         observed=error.observed,
+        variables=tuple({**each, "message": redact(each.get("message", ""))} for each in error.variables),
     )
 
 
@@ -120,6 +121,7 @@ def _from_iarnet_error(error: IarnetError) -> DeploymentFailure:
         component=error.component,
         log=error.log,
         observed=error.observed,
+        variables=tuple(map(UnsetVariable.model_validate, error.variables)),
     )
 
 

@@ -59,6 +59,7 @@ class IarnetError(Exception):
         hint: What the user can do about it.
         log: The last lines of relevant output.
         observed: Overrides that would match the observed behavior.
+        variables: The required variables that have no value, each with the fields of `UnsetVariable`.
     """
 
     status: ClassVar[int] = 500
@@ -73,6 +74,7 @@ class IarnetError(Exception):
         component: str = "",
         log: tuple[str, ...] = (),
         observed: dict[str, str] | None = None,
+        variables: tuple[Mapping[str, Any], ...] = (),
     ) -> None:
         super().__init__(message)
         self.message = message
@@ -81,6 +83,7 @@ class IarnetError(Exception):
         self.component = component
         self.log = log
         self.observed = observed or {}
+        self.variables = variables
 
     @property
     def code(self) -> str:
@@ -97,6 +100,7 @@ class IarnetError(Exception):
             "component": self.component,
             "log": list(self.log),
             **({"observed": self.observed} if self.observed else {}),
+            **({"variables": list(self.variables)} if self.variables else {}),
         }
 
 
@@ -530,6 +534,7 @@ def error_from_details(details: Mapping[str, Any]) -> IarnetError:
         component=str(details.get("component", "")),
         log=tuple(str(line) for line in details.get("log", ())),
         observed={str(key): str(value) for key, value in details.get("observed", {}).items()},
+        variables=tuple(details.get("variables", ())),
     )
 
 

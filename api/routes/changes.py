@@ -181,6 +181,8 @@ async def retry_app(
     await check_not_autoscaled(context.store, app, body.settings)
     body = body.model_copy(update={"secrets": await scope.require_all(body.secrets)})
     variables = await convert_variables(context.secrets, state, body)
+    for component, values in body.component_secret_env.items():
+        variables |= await convert_variables(context.secrets, state, VariablesBody(secret_env=values), component)
     previous = await _find_request_to_retry(context.store, app)
     # With overrides there is always something to deploy, for example after `plan` failed and suggested one.
     has_overrides = bool(body.settings or body.secrets or variables.settings or variables.secrets)
@@ -191,7 +193,10 @@ async def retry_app(
         is_promotion = bool(previous and previous.promotion)
         fetch = not (has_overrides or is_promotion) and not await _deploys_edit(context.store, previous)
     changes = ChangeRequest(
-        app=app, cause="retry", fetch=fetch, **body.model_dump(exclude={"fetch", *VariablesBody.model_fields})
+        app=app,
+        cause="retry",
+        fetch=fetch,
+        **body.model_dump(exclude={"fetch", "component_secret_env", *VariablesBody.model_fields}),
     )
     request = build_retry_request(
         previous or ChangeRequest(app=app), variables.add_to(changes), state.settings.pending

@@ -32,18 +32,19 @@ from iarnet.errors import (
     PrerequisiteMissing,
 )
 from iarnet.models.access import Action, Principal, Resource
-from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence, format_location
+from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence
 from iarnet.models.app import AppOverrides
 from iarnet.models.base import AppName, Value
 from iarnet.models.component import Component, ComponentKind
-from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.deployment import DeploymentFailure, UnsetVariable
 from iarnet.models.edge import Edge
 from iarnet.models.source import SourceSnapshot
 from iarnet.models.variables import ALL_COMPONENTS, get_analysis_variables
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest
 from iarnet.planning.dependency_graph import topological_order
-from iarnet.planning.desired_state import check_has_components, check_required_variables, validate_component
+from iarnet.planning.desired_state import check_has_components, validate_component
 from iarnet.planning.override_merge import merge_overrides
+from iarnet.planning.required_variables import check_required_variables, list_unset_variables
 
 router = APIRouter(prefix="/api/v1", tags=["analysis"])
 
@@ -63,15 +64,6 @@ class DraftBody(Value):
     """Overrides to merge into the stored ones, as in a deployment request. An empty value removes one."""
 
     settings: OverrideMap = {}
-
-
-class UnsetVariable(Value):
-    """A required variable without a value. `component` is null for a variable of a Compose file."""
-
-    name: str = Field(examples=["API_KEY"])
-    component: str | None = None
-    location: str = Field(default="", examples=["api/main.py:12"])
-    message: str = ""
 
 
 class Draft(Value):
@@ -162,7 +154,7 @@ async def preview_draft(
         evidence=analysis.evidence,
         warnings=analysis.warnings,
         overrides=overrides,
-        missing=_list_unset_variables(analysis),
+        missing=list_unset_variables(analysis, analysis.components),
         problems=() if is_incomplete else _list_problems(app, analysis),
     )
 
@@ -183,7 +175,7 @@ async def export_draft(
     section of the settings needs the permission to read it.
     """
     source, detected, overrides = await _load_inputs(context, starter, runs, app, body)
-    check_required_variables(app, detected.compose_variables.missing)
+    check_required_variables(app, list_unset_variables(detected))
     analysis = apply_overrides(detected, overrides)
     check_has_components(app, analysis.components)
     content, notes = export_iarnet_yaml(analysis, overrides)
@@ -252,32 +244,12 @@ async def _load_inputs(
     return source, analysis, overrides
 
 
-def _list_unset_variables(analysis: Analysis) -> tuple[UnsetVariable, ...]:
-    locations = {evidence.fact: evidence.location for evidence in analysis.evidence}
-    return (
-        *(
-            UnsetVariable(name=each.name, location=format_location(each.file, each.line), message=each.message)
-            for each in analysis.compose_variables.missing
-        ),
-        *(
-            UnsetVariable(
-                name=each.name,
-                component=c.name,
-                location=locations.get(f"{c.name}.env.{each.name}") or locations.get(f"{c.name}.env", ""),
-            )
-            for c in analysis.components
-            for each in c.env
-            if each.required and each.value is None and each.secret is None
-        ),
-    )
-
-
 def _list_problems(app: str, analysis: Analysis) -> tuple[DeploymentFailure, ...]:
     """Run the checks of a deployment, except the one for required variables."""
     problems = []
     for component in analysis.components:
         try:
-            validate_component(app, component.model_copy(update={"env": ()}))
+            validate_component(app, component)
         except IarnetError as error:
             problems.append(error)
     try:

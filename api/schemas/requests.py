@@ -194,6 +194,9 @@ class RetryBody(VariablesBody):
 
     settings: OverrideMap = {}
     secrets: SecretMap = {}
+    component_secret_env: dict[ComponentName, dict[VariableName, OverrideValue]] = Field(
+        default={}, max_length=1000, repr=False, description="Like `secret_env`, but for single components."
+    )
     on_failure: FailurePolicy = Field(
         default="auto", description="`auto` reuses the policy of the retried deployment."
     )

@@ -2,6 +2,8 @@
 
 from typing import Literal
 
+from pydantic import Field
+
 from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.plan import ChangeCause, OperationKind
@@ -34,12 +36,25 @@ class ComponentProgress(Value):
     instance: str = ""
 
 
+class UnsetVariable(Value):
+    """A required variable without a value.
+
+    `component` is null for a variable of a Compose file. `sensitive` means that the name suggests a secret.
+    """
+
+    name: str = Field(examples=["API_KEY"])
+    component: str | None = None
+    location: str = Field(default="", examples=["api/main.py:12"])
+    message: str = ""
+    sensitive: bool = False
+
+
 class DeploymentFailure(Value):
     """Why a deployment failed.
 
     `code` is a stable error code. `where` locates the problem, for example a file and line or a key. `log` holds the
     last log lines of the failed instance. `observed` holds overrides that would match the observed behavior.
-    `rollback_leftovers` lists what the rollback could not undo.
+    `rollback_leftovers` lists what the rollback could not undo. `variables` are required, but not set.
     """
 
     code: str
@@ -50,6 +65,7 @@ class DeploymentFailure(Value):
     log: tuple[str, ...] = ()
     observed: dict[str, str] = {}
     rollback_leftovers: tuple[str, ...] = ()
+    variables: tuple[UnsetVariable, ...] = Field(default=(), exclude_if=lambda variables: not variables)
 
 
 OperationState = Literal["running", "succeeded", "failed", "cancelled"]

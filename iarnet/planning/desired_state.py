@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from iarnet.errors import InvalidComponent, MissingVariable, NothingToRun
-from iarnet.models.analysis import RequiredVariable
 from iarnet.models.app import Revision
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, EnvVar
 from iarnet.models.container import ContainerFile, is_ipv4_address
@@ -34,21 +33,6 @@ def scope_component_to_app(app: str, component: Component, edges: Sequence[Edge]
     return component.model_copy(update={"env": env, "files": files, "kind": kind, "build": build})
 
 
-def check_required_variables(app: str, missing: Sequence[RequiredVariable]) -> None:
-    """Raise `MissingVariable`, naming all of them, if variables that a Compose file requires have no value."""
-    if not missing:
-        return
-    described = (f"{each.name} ({each.file}:{each.line}){each.message and f': {each.message}'}" for each in missing)
-    assignments = [f"{each.name}=VALUE" for each in missing]
-    raise MissingVariable(
-        f"Required variables are not set: {'; '.join(described).removesuffix('.')}.",
-        where=f"{missing[0].file}:{missing[0].line}",
-        hint=f"Run `iarnet env set -a {app} {' '.join(assignments)}` (with --secret for secrets) before you "
-        "deploy, or "
-        f"repeat the deployment with `--env {' --env '.join(assignments)}`.",
-    )
-
-
 def check_has_components(app: str, components: Sequence[Component]) -> None:
     """Raise `NothingToRun` if overrides have removed every component."""
     if not components:
@@ -73,19 +57,10 @@ def validate_component(app: str, component: Component) -> None:
     """Reject a component that cannot or must not run.
 
     Raises:
-        MissingVariable: A required environment variable, build secret or file has no value.
+        MissingVariable: A required build secret or file has no value.
         InvalidComponent: It names a locally built image, its replicas conflict with its volumes or `singleton`, or
             its rollout strategy is invalid.
     """
-    missing = [env.name for env in component.env if env.required and env.value is None and env.secret is None]
-    if missing:
-        flags = " ".join(f"--set {component.name}.env.{name}=VALUE" for name in missing)
-        raise MissingVariable(
-            f"{component.name} requires environment variables that are not set: {', '.join(missing)}.",
-            component=component.name,
-            where=f"{component.name}.env.{missing[0]}",
-            hint=f"Run `iarnet deploy {app} {flags}`, or use --secret with the name of a secret.",
-        )
     if missing := [each.name for each in component.build_secrets if each.required and not each.is_set]:
         flags = " ".join(f"--secret {component.name}.build.{name}=NAME" for name in missing)
         raise MissingVariable(

@@ -95,8 +95,9 @@ def test_corrections_and_missing_variables_survive_a_reload_and_are_deployed(
     expect(page.get_by_role("dialog")).to_be_hidden()
     for name, value in (("GREETING", "hello"), ("API_KEY", "hunter2")):
         page.get_by_label(f"Value of {name}").fill(value)
-        page.keyboard.press("Enter")
-        expect(page.get_by_role("form", name=name)).to_be_hidden()
+    page.keyboard.press("Enter")
+    expect(page.get_by_role("table", name="Operations")).to_be_visible()
+    press(page, "Back")
 
     page.reload()
     expect(card).to_contain_text(re.compile(r"9000/http\s*Published\s*Overridden"))
@@ -106,6 +107,25 @@ def test_corrections_and_missing_variables_survive_a_reload_and_are_deployed(
     expect(page.get_by_role("table", name="Operations")).to_contain_text("iarnet-greeter-web-r1-0")
     deploy(page, node, "greeter")
     assert httpx.get(node.address("greeter")).text == "hello hunter2\n"
+
+
+@pytest.mark.slow
+def test_failed_deployment_asks_for_all_variables_and_continues(
+    page: Page, node: NodeProcess, tmp_path: Path
+) -> None:
+    serve = "sh -c 'echo $GREETING $API_KEY ${EXTRA-unset} > /tmp/index.html && exec httpd -f -p 8080 -h /tmp'"
+    web = server(command=serve, env="{GREETING: null, API_KEY: null, EXTRA: null}")
+    assert node.cli("deploy", application(tmp_path / "asking", web).url, "--name", "asking").code
+    page.goto("/ui/apps/asking/deployments/asking.1")
+    form = page.get_by_role("form", name="Required variables")
+    form.get_by_label("Value of GREETING").fill("hello")
+    form.get_by_label("Value of API_KEY").fill("hunter2")
+    form.get_by_role("group", name="EXTRA").get_by_label("Not needed").check()
+    assert_accessible(page)
+    press(page, "Save and continue")
+    expect(page.get_by_test_id("deployment-status")).to_contain_text("Succeeded", timeout=120_000)
+    assert httpx.get(node.address("asking")).text == "hello hunter2 unset\n"
+    assert "hunter2" not in node.api("GET", "/api/v1/apps/asking/settings").text
 
 
 @pytest.mark.slow
@@ -124,9 +144,9 @@ def test_compose_variable_is_requested_and_the_abandoned_import_is_discarded(
     expect(page.get_by_label("Credential", exact=True)).to_have_value("credentials/abandoned")
     expect(page.get_by_text("Sent only to https://git.example/acme")).to_be_visible()
     press(page, "Analyze")
-    expect(page.get_by_role("form", name="TAG")).to_contain_text("compose.yaml:3 · choose a tag")
+    expect(page.get_by_role("group", name="TAG")).to_contain_text("compose.yaml:3 · choose a tag")
     page.get_by_label("Value of TAG").fill("stable")
-    press(page, "Save")
+    press(page, "Save and continue")
     expect(page.get_by_role("group", name="web")).to_contain_text("busybox:stable")
     assert node.api("GET", "/api/v1/apps/abandoned").json()["git"]["credential"] == "credentials/abandoned"
 

@@ -16,7 +16,7 @@ from iarnet.apps.prepare.image_pins import ImagePinner, assign_build_nonces, lis
 from iarnet.apps.prepare.keys import KeyResolver
 from iarnet.apps.prepare.volumes import VolumeResolver
 from iarnet.data.bindings.revisions import apply_bindings, has_bindings, require_complete_deployment
-from iarnet.errors import Conflict, InvalidInput, MissingVariable, NotFound, NothingToRun, WrongPort
+from iarnet.errors import BadRequest, Conflict, InvalidInput, MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import (
     OVERRIDE_MERGED_WARNING,
@@ -39,7 +39,6 @@ from iarnet.planning.build_inputs import bind_build_inputs, describe_build_input
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
 from iarnet.planning.desired_state import (
     check_has_components,
-    check_required_variables,
     find_promoted_image_app,
     scope_component_to_app,
     validate_component,
@@ -52,6 +51,7 @@ from iarnet.planning.plan_notes import describe_proxied_services, drop_resolved_
 from iarnet.planning.port_discovery import check_declared_ports, list_portless_components, select_discovery_modes
 from iarnet.planning.privileges import list_privileges, require_approved_privileges
 from iarnet.planning.release_phase import find_external_database
+from iarnet.planning.required_variables import check_required_variables, list_unset_variables
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.providers.base import ImageTags, Providers
 from iarnet.runtime import fault_injection
@@ -251,18 +251,17 @@ class RevisionResolver:
         overrides = await merge_with_inherited(self._store, app.settings, request)
         _check_observed_conflicts(app.name, overrides, request.observed)
         revision = await self._build_requested(app, prepare, overrides, running, bindings)
+        _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         if request.observed:
-            _, analysis = await self._load_analysis(app, revision.commit, overrides)
             check_declared_ports(app.name, analysis, request.observed)
         promotion_notes: tuple[str, ...] = ()
         if request.promotion and request.revision is None:
             revision, promotion_notes = await self._promote(revision, request.promotion)
         revision = await self._keep_autoscaled_replicas(app, prepare, revision)
         try:
-            _validate(revision)
+            _validate(revision, analysis)
         except MissingVariable:
             if not prepare.dry_run and request.revision is None:  # required variables may be set one at a time
-                _, analysis = await self._load_analysis(app, revision.commit, overrides)
                 await self._save_overrides(_select_required_variables(request, analysis.components))
             raise
         notes = promotion_notes + await self._volumes.review_changes(prepare, revision, running)
@@ -522,6 +521,10 @@ class RevisionResolver:
         """
         source, analysis = await self._load_analysis(app, commit, overrides)
         applied = remove_unmatched_overrides(overrides, [c.name for c in analysis.components])
+        if bindings is None:
+            bindings = await self._store.resource_bindings.list_bindings(app.name)
+        if analysis.compose_variables.missing:
+            self._refuse_incomplete(app, analysis, applied, bindings)
         await check_removals(self._store, app.name, analysis, applied.values, previous)
         components = tuple(scope_component_to_app(app.name, c, analysis.edges) for c in analysis.components)
         overridden = self._override_analysis(
@@ -552,10 +555,19 @@ class RevisionResolver:
             created_at=self._clock(),
         )
         revision = await self._keys.resolve(app, revision, analysis, previous, is_restore=is_restore)
-        if bindings is None:
-            bindings = await self._store.resource_bindings.list_bindings(app.name)
         revision = apply_bindings(revision, bindings)
         return await self._volumes.assign_keys(revision, previous)
+
+    def _refuse_incomplete(
+        self, app: App, analysis: Analysis, overrides: AppOverrides, bindings: Sequence[ResourceBinding]
+    ) -> None:
+        """Raise `MissingVariable` for a Compose project that lacks variables, along with those of its components."""
+        components: Sequence[Component] = ()
+        with suppress(BadRequest):  # the overrides may name a component that only the variables would define
+            components = self._override_analysis(analysis, overrides, app.name).components
+        bound = {variable.name for binding in bindings for variable in binding.env}
+        unset = list_unset_variables(analysis, components)
+        check_required_variables(app.name, [each for each in unset if not (each.component and each.name in bound)])
 
     async def _load_analysis(self, app: App, commit: str, overrides: AppOverrides) -> tuple[SourceSnapshot, Analysis]:
         """Return a commit with its analysis. A change of variables alone has no analysis step, so it runs here."""
@@ -566,8 +578,7 @@ class RevisionResolver:
         analysis = await find_analysis(self._store, source, variables) or await analyze_and_store(
             self._store, self._analyzer, source, variables
         )
-        check_required_variables(app.name, analysis.compose_variables.missing)
-        if not analysis.components:
+        if not (analysis.components or analysis.compose_variables.missing):
             raise NothingToRun(
                 f"{app.name} has nothing to run.", where=app.git.url, hint="Declare its components in an iarnet.yaml."
             )
@@ -639,8 +650,10 @@ def _get_nonce(prepare: PrepareChangeInput) -> str:
     return compute_hash(prepare.deployment.id, prepare.deployment.run_id)
 
 
-def _validate(revision: Revision) -> Revision:
+def _validate(revision: Revision, analysis: Analysis | None = None) -> Revision:
+    """Reject a revision that cannot run. Its `analysis` tells where the missing variables are read."""
     check_has_components(revision.app, revision.components)
+    check_required_variables(revision.app, list_unset_variables(analysis or Analysis(tree=""), revision.components))
     for component in revision.components:
         validate_component(revision.app, component)
     validate_schedules(revision.components)

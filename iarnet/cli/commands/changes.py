@@ -38,6 +38,7 @@ from iarnet.cli.progress import follow_run, format_commit, print_addresses_and_n
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
+from iarnet.cli.variable_prompts import ask_for_variables, can_ask_for_variables
 from iarnet.cli.variables import (
     ComposeFileOption,
     EnvFileOption,
@@ -309,6 +310,9 @@ def report_outcome(session: CliSession, app: str, verb: str, run: schemas.RunAcc
         if isinstance(error, ConfirmationRequired) and error.where == "keep_containers" and is_interactive:
             confirm_action(session, f"{error.message}\n{error.hint}\nContinue without these files?", yes=False)
             return report_outcome(session, app, verb, _repeat_keeping_containers(session, app, verb), detach=False)
+        if verb in ("deploy", "retry") and can_ask_for_variables(session, error):
+            run = session.client.post("apps", app, "retry", body=ask_for_variables(session, error))
+            return report_outcome(session, app, verb, run, detach=False)
         if verb not in ("stop", "restart", "delete", "env") and not session.output.json:
             _print_stored_overrides(session, app)
         raise

@@ -1092,18 +1092,6 @@ class DeploymentBuildLog(TypedDict):
 
 
 @final
-class DeploymentFailure(TypedDict):
-    code: str
-    message: str
-    hint: NotRequired[str]
-    where: NotRequired[str]
-    component: NotRequired[str]
-    log: NotRequired[list[str]]
-    observed: NotRequired[dict[str, str]]
-    rollback_leftovers: NotRequired[list[str]]
-
-
-@final
 class DetectedResourceRequirements(TypedDict):
     cpu: float
     memory: float
@@ -2638,6 +2626,7 @@ class RetryBody(TypedDict):
     compose_files: NotRequired[list[str]]
     settings: NotRequired[dict[str, str]]
     secrets: NotRequired[dict[str, str]]
+    component_secret_env: NotRequired[dict[str, dict[str, str]]]
     on_failure: NotRequired[Literal['rollback', 'hold', 'auto']]
     fetch: NotRequired[bool | None]
     orphan_volumes: NotRequired[bool]
@@ -3631,6 +3620,7 @@ class UnsetVariable(TypedDict):
     component: NotRequired[str | None]
     location: NotRequired[str]
     message: NotRequired[str]
+    sensitive: NotRequired[bool]
 
 
 @final
@@ -3891,14 +3881,6 @@ class LogMarker(TypedDict):
 class ResourceResult(TypedDict):
     resource: str
     notes: NotRequired[list[str]]
-
-
-@final
-class RestoreResult(TypedDict):
-    id: str
-    previous_backup_id: NotRequired[str | None]
-    notes: NotRequired[list[str]]
-    failure: NotRequired[DeploymentFailure | None]
 
 
 @final
@@ -4456,6 +4438,19 @@ class Delivery(TypedDict):
 @final
 class DeliveryList(TypedDict):
     deliveries: list[Delivery]
+
+
+@final
+class DeploymentFailure(TypedDict):
+    code: str
+    message: str
+    hint: NotRequired[str]
+    where: NotRequired[str]
+    component: NotRequired[str]
+    log: NotRequired[list[str]]
+    observed: NotRequired[dict[str, str]]
+    rollback_leftovers: NotRequired[list[str]]
+    variables: NotRequired[list[UnsetVariable]]
 
 
 @final
@@ -5555,6 +5550,14 @@ class WaitExplanation(TypedDict):
 class WorkloadList(TypedDict):
     workloads: list[Workload]
     tasks: list[TaskReservation]
+
+
+@final
+class RestoreResult(TypedDict):
+    id: str
+    previous_backup_id: NotRequired[str | None]
+    notes: NotRequired[list[str]]
+    failure: NotRequired[DeploymentFailure | None]
 
 
 @final

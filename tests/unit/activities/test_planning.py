@@ -45,7 +45,7 @@ from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
 from tests.support.node.busybox import application, render_manifest, server, worker
-from tests.support.node.repository import Repository
+from tests.support.node.repository import Repository, repository
 from tests.support.stores import new_store
 
 OWNER = "here"
@@ -560,9 +560,26 @@ async def test_required_variables_can_be_set_one_at_a_time(harness: PlanningHarn
     with pytest.raises(MissingVariable) as refused:
         await harness.deploy(ChangeRequest(app="shop"))
     assert "--set web.env.A=VALUE --set web.env.B=VALUE" in refused.value.hint
-    with pytest.raises(MissingVariable, match="not set: B\\."):
+    with pytest.raises(MissingVariable, match=r"not set: B \(iarnet.yaml:\d+\)\."):
         await harness.deploy(ChangeRequest(app="shop", settings={"web.env.A": "1"}))
     assert (await harness.deploy(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations
+
+
+async def test_variables_of_compose_and_of_all_components_are_reported_together(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    code = "import os\nfrom flask import Flask\napp = Flask(os.environ['{}'])\n"
+    files = {"compose.yaml": "services:\n  a: {build: a, environment: ['TITLE=${TITLE:?}']}\n  b: {build: b}\n"}
+    for name, variable in (("a", "OWNER"), ("b", "API_TOKEN")):
+        dockerfile = 'FROM python:3.12\nCOPY . .\nCMD ["flask", "run"]\n'
+        files |= {f"{name}/Dockerfile": dockerfile, f"{name}/requirements.txt": "flask\n"}
+        files[f"{name}/app.py"] = code.format(variable)
+    await harness.import_and_analyze(repository(tmp_path / "repository", **files))
+    with pytest.raises(MissingVariable) as refused:
+        await harness.deploy(ChangeRequest(app="shop"))
+    assert refused.value.message.endswith("TITLE (compose.yaml:2); OWNER (a/app.py:3); API_TOKEN (b/app.py:3).")
+    assert "shop --env TITLE=VALUE --set a.env.OWNER=VALUE --set b.env.API_TOKEN=VALUE`" in refused.value.hint
+    assert [each["sensitive"] for each in refused.value.variables] == [False, False, True]
 
 
 async def test_rotated_secret_replaces_only_the_components_that_use_it(

@@ -11749,7 +11749,7 @@ export interface components {
          *
          *     `code` is a stable error code. `where` locates the problem, for example a file and line or a key. `log` holds the
          *     last log lines of the failed instance. `observed` holds overrides that would match the observed behavior.
-         *     `rollback_leftovers` lists what the rollback could not undo.
+         *     `rollback_leftovers` lists what the rollback could not undo. `variables` are those that `MissingVariable` asks for.
          */
         DeploymentFailure: {
             /** Code */
@@ -11788,6 +11788,11 @@ export interface components {
              * @default []
              */
             rollback_leftovers: string[];
+            /**
+             * Variables
+             * @default []
+             */
+            variables: components["schemas"]["UnsetVariable"][];
         };
         /**
          * DeploymentList
@@ -19455,6 +19460,16 @@ export interface components {
                 [key: string]: string;
             };
             /**
+             * Component Secret Env
+             * @description Like `secret_env`, but for single components.
+             * @default {}
+             */
+            component_secret_env?: {
+                [key: string]: {
+                    [key: string]: string;
+                };
+            };
+            /**
              * On Failure
              * @description `auto` reuses the policy of the retried deployment.
              * @default auto
@@ -22415,7 +22430,9 @@ export interface components {
         };
         /**
          * UnsetVariable
-         * @description A required variable without a value. `component` is null for a variable of a Compose file.
+         * @description A required variable without a value.
+         *
+         *     `component` is null for a variable of a Compose file. `sensitive` means that the name suggests a secret.
          */
         UnsetVariable: {
             /**
@@ -22436,6 +22453,11 @@ export interface components {
              * @default
              */
             message: string;
+            /**
+             * Sensitive
+             * @default false
+             */
+            sensitive: boolean;
         };
         /**
          * UpdateResourceBody

@@ -9,7 +9,7 @@ from iarnet.errors import InvalidInput, MissingVariable
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.variables import create_placeholder_references, format_variable_key, with_compose_files
-from iarnet.planning.desired_state import check_required_variables
+from iarnet.planning.required_variables import check_required_variables, list_unset_variables
 
 SECRET = create_placeholder_references(["KEY"])
 DOCKERFILE = {"Dockerfile": "FROM busybox\nCMD sleep 1\n"}
@@ -54,7 +54,7 @@ def test_all_missing_variables_are_reported_with_message_and_line() -> None:
         ),
         "web.env": "X=1\n\nY=${C:?for Y}\n",
     }
-    missing = analyze_files(files, EMPTY="", BLANK="").compose_variables.missing
+    missing = list_unset_variables(analyze_files(files, EMPTY="", BLANK=""))
     with pytest.raises(MissingVariable) as refused:
         check_required_variables("shop", missing)
     assert refused.value.message == (
@@ -62,7 +62,7 @@ def test_all_missing_variables_are_reported_with_message_and_line() -> None:
         "EMPTY (compose.yaml:8): not empty; C (web.env:3): for Y."
     )
     assert refused.value.where == "compose.yaml:7"
-    assert "iarnet env set -a shop A=VALUE B=VALUE EMPTY=VALUE C=VALUE" in refused.value.hint
+    assert "iarnet deploy shop --env A=VALUE --env B=VALUE --env EMPTY=VALUE --env C=VALUE" in refused.value.hint
 
 
 @pytest.mark.parametrize("sample", [".env.example", "sample.env"])

@@ -1,5 +1,6 @@
 import { useQuery } from "@tanstack/react-query";
 import { Link, Navigate, useParams } from "react-router";
+import { Can } from "@/access";
 import {
   Alert,
   Button,
@@ -28,6 +29,7 @@ import { Duration } from "./Duration";
 import { FailureCard } from "./FailureCard";
 import { getDeploymentPath } from "./follow";
 import { useT } from "./locales";
+import { MissingVariablesCard } from "./MissingVariablesForm";
 import {
   type Deployment,
   deploymentQuery,
@@ -127,6 +129,11 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
         <FailureCard id={id} failure={newer ? { ...progress.failure, hint: "" } : progress.failure} />
       )}
       <ProblemList problems={progress.problems} />
+      {retryable && !runsResource && !!progress.failure?.variables?.length && (
+        <Can action="app.deploy">
+          <MissingVariablesCard app={app} variables={progress.failure.variables} />
+        </Can>
+      )}
       {progress.failure?.where === "keep_containers" && latest?.id === id && (
         <KeepContainersPrompt app={app} cause={cause} />
       )}

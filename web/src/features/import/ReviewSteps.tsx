@@ -1,6 +1,6 @@
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { ArrowLeft, ArrowRight, LayoutGrid, Rocket, Trash2, Workflow } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { type ComponentProps, type ReactNode, useState } from "react";
 import { Navigate, useNavigate, useSearchParams } from "react-router";
 import { Can, ProjectScope } from "@/access";
 import { api, type Schemas } from "@/api/client";
@@ -20,7 +20,7 @@ import { useQueryParam } from "@/lib/hooks";
 import { appQuery } from "../app/queries";
 import { getDeploymentPath } from "../deployments/follow";
 import { ComponentCard } from "../orchestration/ComponentCard";
-import type { ApplyChanges, Changes, Draft } from "../orchestration/changes";
+import type { Changes, Draft } from "../orchestration/changes";
 import { DraftError, DraftNotices, DraftProblems } from "../orchestration/DraftNotices";
 import { usePlannedDeployment } from "../orchestration/deployment";
 import { GraphEditor } from "../orchestration/GraphEditor";
@@ -104,7 +104,12 @@ function DraftSteps({ app: { name: app } }: { app: Schemas["AppView"] }) {
       <Steps current="components" />
       {draft ? (
         <>
-          <ComponentsStep draft={draft} apply={correct.mutateAsync} />
+          <ComponentsStep
+            draft={draft}
+            apply={correct.mutateAsync}
+            // Components that only the variables define have not been reviewed yet.
+            onAnswered={() => draft.components.length > 0 && setParams({ app, step: "plan" })}
+          />
           <ActionBar>
             <p role="status" className="mr-auto min-w-0 flex-1 text-[13px] text-muted">
               {draft.missing.length ? t("setMissingFirst") : t(isBlocked ? "fixProblemsFirst" : "nothingRuns")}
@@ -135,7 +140,7 @@ function DraftSteps({ app: { name: app } }: { app: Schemas["AppView"] }) {
   );
 }
 
-function ComponentsStep({ draft, apply }: { draft: Draft; apply: ApplyChanges }) {
+function ComponentsStep({ draft, apply, onAnswered }: ComponentProps<typeof VariablesCard>) {
   const t = useT();
   const [view, setView] = useQueryParam("view", "cards");
   const { commit, message } = draft.source;
@@ -152,7 +157,7 @@ function ComponentsStep({ draft, apply }: { draft: Draft; apply: ApplyChanges })
     <>
       <DraftProblems draft={draft} />
       <DraftNotices draft={draft} apply={apply} />
-      <VariablesCard draft={draft} apply={apply} />
+      <VariablesCard draft={draft} apply={apply} onAnswered={onAnswered} />
       <div className="flex items-center gap-3">
         <div className="min-w-0 flex-1">
           <p className="font-semibold">{t("components", { count: draft.components.length })}</p>

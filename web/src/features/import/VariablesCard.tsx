@@ -3,19 +3,20 @@ import { Lock, Plus, X } from "lucide-react";
 import { useState } from "react";
 import { api, type Schemas } from "@/api/client";
 import { Badge, Button, Card, CardHeader, Checkbox, CopyCliCommand, IconButton, Input, Problem } from "@/components";
+import { type Answers, MissingVariablesForm } from "../deployments/MissingVariablesForm";
 import type { ApplyChanges, Draft } from "../orchestration/changes";
 import { VARIABLE_NAME_PATTERN } from "../orchestration/EditDialog";
 import { useT } from "./locales";
 
-interface Variable {
-  name: string;
-  component: string | null;
-  value: string;
-  secret: boolean;
+interface VariablesCardProps {
+  draft: Draft;
+  apply: ApplyChanges;
+  /** Called when the required variables are stored. */
+  onAnswered: () => void;
 }
 
 /** Ask for the required variables that have no value, and set or remove other variables. */
-export function VariablesCard({ draft, apply }: { draft: Draft; apply: ApplyChanges }) {
+export function VariablesCard({ draft, apply, onAnswered }: VariablesCardProps) {
   const t = useT();
   const client = useQueryClient();
   const { app } = draft.source;
@@ -24,18 +25,22 @@ export function VariablesCard({ draft, apply }: { draft: Draft; apply: ApplyChan
     await api.PATCH("/api/v1/apps/{app}/env", { params: { path: { app } }, body });
     await client.invalidateQueries({ queryKey: ["app", app] });
   };
-  // An override also reaches a component that was added here, which the analysis does not know.
-  const save = ({ name, component, value, secret }: Variable) =>
-    component && !secret
-      ? apply({ [`${component}.env.${name}`]: value })
-      : patch({ component, [secret ? "secret_env" : "env"]: { [name]: value } });
+  async function answer({ settings, component_secret_env, ...variables }: Answers) {
+    const secrets = Object.entries(component_secret_env).map(([name, secret_env]) => [name, { secret_env }] as const);
+    if (secrets.length || Object.keys({ ...variables.env, ...variables.secret_env }).length) {
+      await patch({ ...variables, components: Object.fromEntries(secrets) });
+    }
+    // An override also reaches a component that was added here, which the analysis does not know.
+    if (Object.keys(settings).length) await apply(settings);
+    onAnswered();
+  }
   const unset = useMutation({ mutationFn: patch });
   const { values, secrets } = draft.overrides;
   const stored = Object.keys({ ...values, ...secrets }).flatMap((key) => {
     const [, component, name] = /^([^.]+)\.env\.(.+)$/.exec(key) ?? [];
     return name ? [{ key, name, component: component === "*" ? null : component }] : [];
   });
-  const count = draft.missing.length;
+  const count = new Set(draft.missing.map(({ name }) => name)).size;
   return (
     <Card className={count ? "border-warning/60" : undefined}>
       <CardHeader
@@ -51,9 +56,7 @@ export function VariablesCard({ draft, apply }: { draft: Draft; apply: ApplyChan
       />
       {(count > 0 || stored.length > 0 || adding) && (
         <div className="divide-y">
-          {draft.missing.map((missing) => (
-            <VariableForm key={`${missing.component}.${missing.name}`} app={app} missing={missing} onSave={save} />
-          ))}
+          {count > 0 && <MissingVariablesForm variables={draft.missing} onSubmit={answer} />}
           {stored.map(({ key, name, component }) => (
             <div key={key} className="flex items-center gap-2 py-1.5 pr-2 pl-4">
               <span className="flex min-w-0 items-center gap-2 md:w-64">
@@ -73,7 +76,7 @@ export function VariablesCard({ draft, apply }: { draft: Draft; apply: ApplyChan
               </IconButton>
             </div>
           ))}
-          {adding && <VariableForm app={app} onSave={save} onClose={() => setAdding(false)} />}
+          {adding && <VariableForm app={app} onSave={patch} onClose={() => setAdding(false)} />}
         </div>
       )}
       {unset.error && <Problem error={unset.error} className="m-4" />}
@@ -83,24 +86,24 @@ export function VariablesCard({ draft, apply }: { draft: Draft; apply: ApplyChan
 
 interface VariableFormProps {
   app: string;
-  /** The variable to ask for. Without it, the user names a variable of the application. */
-  missing?: Draft["missing"][number];
-  onSave: (variable: Variable) => Promise<unknown>;
-  onClose?: () => void;
+  onSave: (body: Schemas["EnvPatch"]) => Promise<unknown>;
+  onClose: () => void;
 }
 
-function VariableForm({ app, missing, onSave, onClose }: VariableFormProps) {
+function VariableForm({ app, onSave, onClose }: VariableFormProps) {
   const t = useT();
-  const [name, setName] = useState(missing?.name ?? "");
+  const [name, setName] = useState("");
   const [value, setValue] = useState("");
   const [chosen, setSecret] = useState<boolean>();
   const secret = chosen ?? /SECRET|PASS|TOKEN|KEY|CREDENTIAL|PRIVATE|DSN/i.test(name);
-  const component = missing?.component ?? null;
-  const save = useMutation({ mutationFn: () => onSave({ name, component, value, secret }), onSuccess: onClose });
+  const save = useMutation({
+    mutationFn: () => onSave({ [secret ? "secret_env" : "env"]: { [name]: value } }),
+    onSuccess: onClose,
+  });
   const assignment = secret ? [name, "--sensitive"] : [`${name}=${value}`];
   return (
     <form
-      aria-label={missing?.name ?? t("addVariable")}
+      aria-label={t("addVariable")}
       className="flex flex-wrap items-center gap-2 py-2.5 pr-2 pl-4"
       onSubmit={(event) => {
         event.preventDefault();
@@ -108,33 +111,21 @@ function VariableForm({ app, missing, onSave, onClose }: VariableFormProps) {
       }}
     >
       <div className="w-full md:w-64">
-        {missing ? (
-          <>
-            <p className="flex items-center gap-2">
-              <span className="font-mono text-xs font-medium wrap-anywhere">{name}</span>
-              <Badge>{component ?? t("allComponents")}</Badge>
-            </p>
-            <p className="text-xs text-muted wrap-anywhere">
-              {[missing.location, missing.message].filter(Boolean).join(" · ")}
-            </p>
-          </>
-        ) : (
-          <Input
-            required
-            autoFocus
-            aria-label={t("variableName")}
-            placeholder={t("variableName")}
-            pattern={VARIABLE_NAME_PATTERN}
-            value={name}
-            onChange={(event) => setName(event.target.value)}
-          />
-        )}
+        <Input
+          required
+          autoFocus
+          aria-label={t("variableName")}
+          placeholder={t("variableName")}
+          pattern={VARIABLE_NAME_PATTERN}
+          value={name}
+          onChange={(event) => setName(event.target.value)}
+        />
       </div>
       <Input
         required
         type={secret ? "password" : "text"}
         autoComplete={secret ? "new-password" : "off"}
-        aria-label={missing ? t("valueOf", { name }) : t("value")}
+        aria-label={t("value")}
         placeholder={t("value")}
         className="flex-1 basis-24"
         value={value}
@@ -144,12 +135,10 @@ function VariableForm({ app, missing, onSave, onClose }: VariableFormProps) {
       <Button type="submit" loading={save.isPending}>
         {t("save")}
       </Button>
-      <CopyCliCommand compact args={["env", "set", "-a", app, ...assignment, component && "--component", component]} />
-      {onClose && (
-        <IconButton size="sm" label={t("cancel")} onClick={onClose}>
-          <X />
-        </IconButton>
-      )}
+      <CopyCliCommand compact args={["env", "set", "-a", app, ...assignment]} />
+      <IconButton size="sm" label={t("cancel")} onClick={onClose}>
+        <X />
+      </IconButton>
       {save.error && <Problem error={save.error} className="mr-2 w-full" />}
     </form>
   );

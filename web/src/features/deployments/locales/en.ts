@@ -85,6 +85,14 @@ export const en = {
       other: "Other field",
     },
   },
+  variables: {
+    title: "Required variables",
+    description: "The deployment continues with these values. Secrets are stored encrypted and never shown.",
+    valueOf: "Value of {{name}}",
+    secret: "Secret",
+    skip: "Not needed",
+    submit: "Save and continue",
+  },
   failure: {
     title: "Failure",
     log: "Last log lines",

@@ -88,6 +88,14 @@ export const zh: Translation<typeof en> = {
       other: "其他字段",
     },
   },
+  variables: {
+    title: "必填变量",
+    description: "部署将使用这些值继续。密钥会加密存储，且不再显示。",
+    valueOf: "{{name}} 的值",
+    secret: "密钥",
+    skip: "不需要",
+    submit: "保存并继续",
+  },
   failure: {
     title: "失败原因",
     log: "最后几行日志",

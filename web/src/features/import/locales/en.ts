@@ -71,7 +71,6 @@ export const en = {
   allComponents: "Application",
   variableName: "Variable name",
   value: "Value",
-  valueOf: "Value of {{name}}",
   secret: "Secret",
   save: "Save",
   cancel: "Cancel",

@@ -69,7 +69,6 @@ export const zh: Translation<typeof en> = {
   allComponents: "整个应用",
   variableName: "变量名",
   value: "值",
-  valueOf: "{{name}} 的值",
   secret: "密钥",
   save: "保存",
   cancel: "取消",
