@@ -29,6 +29,7 @@ from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
 from iarnet.planning.instance_problems import list_app_problems
+from iarnet.planning.key_continuity import with_kept_key_warnings
 from iarnet.planning.plan_notes import drop_resolved_warnings
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.runtime.local_health import is_overloaded
@@ -256,7 +257,7 @@ def build_app_view(records: AppRecords) -> AppView:
         problems=_list_problems(records),
         warnings=tuple(
             replace_rewrite_warnings(
-                drop_resolved_warnings(records.analysis.warnings, records.app.settings) if records.analysis else (),
+                _list_warnings(records),
                 source.components if source else (),
             )
         ),
@@ -266,6 +267,11 @@ def build_app_view(records: AppRecords) -> AppView:
 def select_main_component(components: Iterable[Component]) -> Component | None:
     """Return the component that characterizes an application: a website before an API, a worker or a database."""
     return min(components, key=lambda component: [*_APP_TYPES].index(component.kind), default=None)
+
+
+def _list_warnings(records: AppRecords) -> list[AnalysisWarning]:
+    found = drop_resolved_warnings(records.analysis.warnings, records.app.settings) if records.analysis else []
+    return with_kept_key_warnings(found, records.revision) if records.revision else found
 
 
 def _list_problems(records: AppRecords) -> tuple[Problem, ...]:

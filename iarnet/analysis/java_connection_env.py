@@ -144,11 +144,16 @@ def find_java_signing_keys(files: RepoFiles, draft: ComponentDraft) -> Iterator[
     """Yield the variable that overrides each literal JWT key in the configuration, with the key and its place."""
     directory = join_path(draft.root or ".", "src/main/resources")
     for path in files.paths(directory, 1) if _framework(draft) in _STANDARD_ENV else ():
-        if re.fullmatch(r"application\.(?:properties|ya?ml)", basename(path)):
+        if re.fullmatch(r"application(?:-prod|-production|-docker)?\.(?:properties|ya?ml)", basename(path)):
             text = (files.text(path) or "")[:200_000]
             for name, entry in _config_entries(text, "_"):
                 value = entry.strip().strip("\"'")
-                if _JWT_KEY.fullmatch(name) and value and not re.match(r"[$@#|>]|classpath:|file:", value):
+                if (
+                    len(name) < 200
+                    and _JWT_KEY.fullmatch(name)
+                    and value
+                    and not re.match(r"[$@#|>]|classpath:|file:", value)
+                ):
                     yield name, FieldEvidence(f"env.{name}", value, path, find_line_number(text, entry))
 
 

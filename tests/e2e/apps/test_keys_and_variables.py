@@ -63,6 +63,7 @@ def test_sample_key_is_generated_and_a_key_in_use_waits_for_the_printed_command(
     assert read_keys() == [generated, "plum"]
     command = re.search(r"`iarnet (deploy [^`]+\{generate\})`", second.out + second.err)
     assert command, second
+    assert command[1] in running.ok("status", "signed").out
     running.ok(*shlex.split(command[1]))
     assert read_keys() == [generated, generated]
     running.ok("apps", "rm", "signed", "--yes", "--delete-data")
