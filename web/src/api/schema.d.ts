@@ -11749,7 +11749,7 @@ export interface components {
          *
          *     `code` is a stable error code. `where` locates the problem, for example a file and line or a key. `log` holds the
          *     last log lines of the failed instance. `observed` holds overrides that would match the observed behavior.
-         *     `rollback_leftovers` lists what the rollback could not undo. `variables` are those that `MissingVariable` asks for.
+         *     `rollback_leftovers` lists what the rollback could not undo. `variables` are required, but not set.
          */
         DeploymentFailure: {
             /** Code */
