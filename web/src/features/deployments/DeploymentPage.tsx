@@ -18,10 +18,10 @@ import {
   TemporalLink,
 } from "@/components";
 import { isResource } from "@/features/app/lifecycle";
-import { ProblemList } from "../app/ProblemList";
 import { appQuery } from "@/features/app/queries";
 import { KeepContainersPrompt, SavedFilesCard } from "@/features/app/SavedFiles";
 import { formatCommit } from "@/lib/format";
+import { ProblemList } from "../app/ProblemList";
 import { BuildOutput } from "./BuildOutput";
 import { ComponentsCard } from "./ComponentsCard";
 import { DeploymentActions } from "./DeploymentActions";
