@@ -27,8 +27,8 @@ def ask_for_variables(session: CliSession, error: IarnetError) -> dict[str, obje
     fields: dict[str, dict[str, Any]] = defaultdict(dict)
     for name, variables in uses.items():
         value = _ask(name, variables)
-        is_secret = bool(value) and variables[0].get("sensitive")
-        for component in (each.get("component") for each in variables):
+        is_secret = bool(value) and variables[0]["sensitive"]
+        for component in (each["component"] for each in variables):
             if not component:
                 fields["secret_env" if is_secret else "env"][name] = value
             elif is_secret:
@@ -40,7 +40,7 @@ def ask_for_variables(session: CliSession, error: IarnetError) -> dict[str, obje
 
 def _ask(name: str, variables: list[Mapping[str, Any]]) -> str:
     # Analysis can be wrong about code, but not about a Compose file.
-    is_optional, is_hidden = all(each.get("component") for each in variables), bool(variables[0].get("sensitive"))
+    is_optional, is_hidden = all(each["component"] for each in variables), variables[0]["sensitive"]
     remarks = [*(["secret"] if is_hidden else []), *(["Enter leaves it unset"] if is_optional else [])]
     label = f"{name} ({'; '.join(remarks)})" if remarks else name
     default = "" if is_optional else None

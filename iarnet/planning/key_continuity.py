@@ -135,7 +135,7 @@ def with_kept_key_warnings(warnings: Sequence[AnalysisWarning], revision: Revisi
 
 
 def describe_key_replacement(name: str, components: Sequence[str], app: str = "") -> str:
-    """Return how to replace the key in the variable `name` of all these components, and what that costs."""
+    """Return the instructions for replacing the key `name` in all these components, with the consequences."""
     options = " ".join(f"--set {format_variable_key(name, each)}={GENERATE_VALUE}" for each in components)
     action = f"run `iarnet deploy {app} --no-fetch {options}`" if app else f"deploy with `{options}`"
     return (

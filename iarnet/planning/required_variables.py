@@ -13,7 +13,7 @@ _SENSITIVE_NAME = re.compile(r"(?i)SECRET|PASS|PWD|TOKEN|KEY|CREDENTIAL|PRIVATE|
 
 
 def list_unset_variables(analysis: Analysis, components: Iterable[Component] = ()) -> tuple[UnsetVariable, ...]:
-    """Return what the analyzed Compose project requires, then the required variables that `components` lack."""
+    """Return the required variables that the analyzed Compose project and `components` lack, in that order."""
     locations = {each.fact: each.location for each in reversed(analysis.evidence)}
     interpolated = {each.name: each for each in analysis.compose_variables.missing}
     found = [

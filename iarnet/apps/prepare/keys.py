@@ -46,7 +46,7 @@ class KeyResolver:
         return keep_keys(revision, kept)
 
     async def _analyze_previous(self, revision: Revision, previous: Revision) -> Analysis | None:
-        """Return what the current analyzer finds in the previous commit, or None if that is unneeded or unknown."""
+        """Return a current analysis of the previous commit, or None if it is not needed or not possible."""
         known = {(c.name, each.name, each.secret) for c in previous.components for each in c.env}
         if all((c.name, key.name, key.secret) in known for c, key in list_generated_keys(revision)):
             return None
