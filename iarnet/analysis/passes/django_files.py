@@ -135,8 +135,8 @@ def _add_routes(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, path:
         target = f"/app/{relpath(path, build.context)}"
         draft.add_build_step(format_run_instruction("python", "-c", _APPEND, target, code))
         draft.rewrites.append(rewrite.model_copy(update={"step": "_iarnet_add_routes"}))
-    elif len(source) < _MAX_CHARS and (target := _locate_in_image(files, draft, build, path)):
-        file = ContainerFile(name=f"urls-{len(draft.rewrites)}.py", path=target, value=source + code)
+    elif len(source) < _MAX_CHARS and (copy := _locate_in_image(files, draft, build, path)):
+        file = ContainerFile(name=f"urls-{len(draft.rewrites)}.py", path=copy, value=source + code)
         draft.rewrites.append(rewrite.model_copy(update={"container_file": file}))
     else:
         if "whitenoise" not in draft.dependencies and "runserver" not in str(draft.facts.get("start_command")):

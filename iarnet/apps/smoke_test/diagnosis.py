@@ -40,7 +40,7 @@ _MAX_EVIDENCE, _MAX_EVIDENCE_CHARS = 4, 400
 
 @dataclass(frozen=True, kw_only=True)
 class Observation:
-    """What a smoke test saw of one component.
+    """The responses and log lines of one component.
 
     Attributes:
         pages: The responses to its requests.
