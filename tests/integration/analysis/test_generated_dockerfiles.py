@@ -275,6 +275,9 @@ def test_serves_on_its_port_and_stops_on_sigterm(engine: docker.DockerClient, ca
         built_image(engine, case.files, profile.generated_dockerfile) as tag,
         running_container(engine, tag, profile) as container,
     ):
+        if profile.migration_command:  # A deployment runs it in the release phase.
+            migration = container.exec_run(["/bin/sh", "-c", profile.migration_command])
+            assert migration.exit_code == 0, migration.output
         assert case.expected in wait_for_response(container, profile.ports[0].port, case.path)
         assert process_user(container) not in ("0", "root")
         container.stop(timeout=30)
