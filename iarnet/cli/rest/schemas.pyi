@@ -2461,9 +2461,10 @@ class ReleasePhase(TypedDict):
 
 @final
 class ReleaseStep(TypedDict):
-    kind: Literal['migration', 'release', 'setup']
+    kind: Literal['check', 'migration', 'release', 'setup']
     command: list[str]
     version: str
+    warning: NotRequired[str]
     keeps_entrypoint: NotRequired[bool]
 
 

@@ -11807,7 +11807,8 @@ export interface components {
          * @description Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
          *
          *     `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled. `commit` is
-         *     the Git commit being deployed, once it is known. `problems` are those that the application had at its end.
+         *     the Git commit being deployed, once it is known. `problems` are those that the application had at its end,
+         *     or that explain its failure.
          */
         DeploymentProgress: {
             /**
@@ -18495,17 +18496,24 @@ export interface components {
         /**
          * ReleaseStep
          * @description One command of a plan's release phase. Its completion is recorded as `version`, so that it is not repeated.
+         *
+         *     A `check` looks for pending migrations. If it fails, the change continues with its `warning`.
          */
         ReleaseStep: {
             /**
              * Kind
              * @enum {string}
              */
-            kind: "migration" | "release" | "setup";
+            kind: "check" | "migration" | "release" | "setup";
             /** Command */
             command: string[];
             /** Version */
             version: string;
+            /**
+             * Warning
+             * @default
+             */
+            warning: string;
             /**
              * Keeps Entrypoint
              * @default false
