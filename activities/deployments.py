@@ -13,7 +13,6 @@ from iarnet.analysis.service.cache import find_analysis
 from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.environments.preview_databases import needs_databases
 from iarnet.apps.prepare.revisions import revert_overrides
-from iarnet.apps.smoke_test.diagnosis import diagnose_failure
 from iarnet.data.resources.hints import adapt_failure
 from iarnet.errors import (
     ConfirmationRequired,
@@ -27,8 +26,8 @@ from iarnet.errors import (
     VolumeUnavailable,
 )
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
-from iarnet.models.app import AppEvent, AppOverrides, AppStatus
-from iarnet.models.deployment import Deployment, StartedDeployment
+from iarnet.models.app import AppEvent, AppOverrides, AppStatus, Revision
+from iarnet.models.deployment import Deployment, DeploymentFailure, StartedDeployment
 from iarnet.models.domains import BaseDomain
 from iarnet.models.instance import Instance
 from iarnet.models.plan import WARNING_PREFIX
@@ -61,6 +60,7 @@ class DeploymentRecordActivities:
         node_selector: Chooses the node that executes a change.
         on_domain_removed: Called with each domain of a deleted application.
         gateway: Queried for the ports that it failed to bind.
+        diagnose: Returns the problems in the log of a failed instance.
     """
 
     def __init__(
@@ -71,7 +71,9 @@ class DeploymentRecordActivities:
         on_domain_removed: Callable[[str], Awaitable[None]],
         gateway: Gateway | None = None,
         base_domain: BaseDomain | None = None,
+        diagnose: Callable[[Revision, DeploymentFailure], tuple[Problem, ...]] = lambda *_: (),
     ) -> None:
+        self._diagnose = diagnose
         self._default_domains = DefaultDomains(store, on_domain_removed, base_domain)
         self._store = store
         self._select_node = node_selector
@@ -204,7 +206,7 @@ class DeploymentRecordActivities:
         if finish.progress.problems or not (finish.failure and finish.failure.log):
             return finish.progress.problems
         revision = await self._store.revisions.get(finish.deployment.app, finish.progress.revision)
-        return diagnose_failure(revision, finish.failure) if revision else ()
+        return self._diagnose(revision, finish.failure) if revision else ()
 
     async def _wait_for_certificates(self, app: str) -> None:
         """Give new default domains a moment, so that the result can name them."""

@@ -25,6 +25,7 @@ from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis.service.local import BuiltInAnalyzer
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.revisions import RevisionResolver
+from iarnet.apps.smoke_test.tester import SmokeTester
 from iarnet.errors import ProviderRefused, ProviderUnavailable
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, HealthCheck, PlacementConstraints, Port, Volume
@@ -238,7 +239,7 @@ class ReleaseHarness:
                 instances.release_provider,
                 healing.restart_instance,
                 healing.verify_instances,
-                SmokeTestActivities(store, providers, self.secrets, clock, 443).run_smoke_test,
+                SmokeTestActivities(SmokeTester(store, providers, self.secrets, clock, 443).run).run_smoke_test,
                 BatchActivities(instances, self.secrets).execute_batch,
             ],
             watches=[watches.follow_provider],

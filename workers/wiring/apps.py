@@ -16,6 +16,8 @@ from iarnet.apps.push.dispatcher import PushDispatcher
 from iarnet.apps.push.poller import RepositoryPoller
 from iarnet.apps.retention.pruner import Pruner
 from iarnet.apps.settings.applier import SettingsApplier
+from iarnet.apps.smoke_test.diagnosis import diagnose_failure
+from iarnet.apps.smoke_test.tester import SmokeTester
 from iarnet.apps.storage.guard import StorageGuard
 from iarnet.apps.storage.workloads import list_own_workloads
 from iarnet.federation.sharing.storage import list_borrowed_workloads
@@ -29,7 +31,13 @@ def wire_apps(node: NodeAdapters) -> Wiring:
     store, sources, client, clock = node.store, node.sources, node.client, node.clock
     watch_certificate = partial(ensure_certificate_watch, client, changed=True)
     records = DeploymentRecordActivities(
-        store, node.select_node, clock, watch_certificate, node.gateway, node.settings.default_domains
+        store,
+        node.select_node,
+        clock,
+        watch_certificate,
+        node.gateway,
+        node.settings.default_domains,
+        diagnose_failure,
     )
     rollouts = RolloutActivities(store, node.gateway, client, clock)
     previews = PreviewActivities(store, node.resource_catalog, clock)
@@ -43,7 +51,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
             watch_certificate=watch_certificate,
         )
     )
-    smoke_tests = SmokeTestActivities(store, node.providers, node.secrets, clock, node.settings.gateway.https_port)
+    tester = SmokeTester(store, node.providers, node.secrets, clock, node.settings.gateway.https_port)
     triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
     policy, name = node.settings.retention.to_policy(), node.settings.node_name
     pruner = Pruner(policy, store=store, providers=node.providers, sources=sources, node=name, clock=clock)
@@ -65,7 +73,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
             RetentionActivities(pruner).prune_node,
             settings.apply_settings,
             settings.revert_settings,
-            smoke_tests.run_smoke_test,
+            SmokeTestActivities(tester.run).run_smoke_test,
         ],
         controllers={
             "recovered": [
