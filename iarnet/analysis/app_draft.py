@@ -182,6 +182,10 @@ class ComponentDraft:
         known = self.env.get(name)
         return known is not None and (known.value is not None or known.secret is not None)
 
+    def has_env_or_default(self, name: str) -> bool:
+        """Return whether an environment variable is set, or has a literal default in the code."""
+        return self.has_env(name) or any(e.value for e in self.evidence if e.fact == f"{self.name}.env.{name}")
+
     @property
     def has_procfile_command(self) -> bool:
         """Whether the start command comes from a Procfile."""

@@ -188,8 +188,10 @@ def _publish_ports(app: AppDraft) -> None:
         _apply_declared_publish(draft)
     servers = [d for d in app.drafts if not d.service and d.facts.get("ports")]
     outside_scope = [d for d in servers if app.declared_dir and not f"{d.root}/".startswith(f"{app.declared_dir}/")]
-    if outside_scope or not any(port.publish != "no" for d in servers for port in d.facts["ports"]):
-        for draft in _entry_points(app, [d for d in outside_scope or servers if d.facts.get("publish") != "no"]):
+    # A Compose file without the application has only its tools, such as a database console.
+    own = [d for d in servers if d.build and not app.declared_by] or servers
+    if outside_scope or not any(port.publish != "no" for d in own for port in d.facts["ports"]):
+        for draft in _entry_points(app, [d for d in outside_scope or own if d.facts.get("publish") != "no"]):
             if draft.facts["ports"][0].publish != "no":
                 continue
             if not _is_private(draft):

@@ -7,7 +7,7 @@ from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.manifests import find_regex_matches, list_source_files
 
-_SOURCE_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts", ".prisma")
+_SOURCE_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts", ".prisma", "bin/www")
 _ENV_READ = r"\s{0,40}(?:process\.env\.|Deno\.env\.get\([\"'])([A-Za-z_]\w{0,80})"
 _SIGN_CALL = re.compile(rf"\b(?:sign|verify)\([^;]{{0,200}}?,{_ENV_READ}|\bsecretOrKey\s{{0,9}}:{_ENV_READ}")
 _ANY_HOST = re.compile(r"process\.env\.(\w{0,60}ALLOWED_HOSTS)\s{0,9}={2,3}\s{0,9}[\"']\*[\"']")

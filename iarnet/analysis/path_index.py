@@ -62,7 +62,7 @@ class PathIndex:
         ]
         rest = tuple(suffix for suffix in suffixes if suffix not in exact)
         if rest:
-            ends = {_extension(suffix) for suffix in rest}
+            ends = {_extension(_basename(suffix)) for suffix in rest}
             extensions = [
                 extension
                 for extension in self._by_extension.keys() - exact

@@ -7,6 +7,7 @@ from urllib.parse import quote
 from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.env_examples import find_example_url_env, read_env_example
 from iarnet.analysis.java_connection_env import (
     find_java_url_scheme,
     get_java_connection_env,
@@ -177,7 +178,12 @@ def build_connection_env(
         read
         | get_java_connection_env(files, draft, service)
         | dict.fromkeys(find_connection_url_env(files, draft, service.key), "url")
+        | dict.fromkeys(sorted(find_example_url_env(files, draft, service.key)), "url")
     )
+    if "port" not in names.values():
+        names |= {
+            name: "address" for name in names if names[name] == "host" and _has_port(files, draft, target, name)
+        }
     hosts = (
         variable.value
         for name, variable in draft.env.items()
@@ -197,6 +203,15 @@ def build_connection_env(
     if names and draft.facts.get("language") == "go" and service.key == "postgres" and "PGHOST" in names:
         found["PGSSLMODE"] = "disable"
     return found
+
+
+def _has_port(files: RepoFiles, draft: ComponentDraft, target: ServiceConnection, name: str) -> bool:
+    """Return whether a host variable includes the port, as in its example or as Go's Redis clients require."""
+    if example := read_env_example(files, draft)[1].get(name):
+        return re.fullmatch(r"[\w.-]+:\d+", example) is not None
+    if (draft.facts.get("language"), target.service.key) != ("go", "redis"):
+        return False
+    return not any(files.grep(r"(?:[\" ]|%[sv]:|\":)6379", draft.root or ".", (".go",), literals=("6379",)))
 
 
 def format_connection_value(

@@ -232,10 +232,17 @@ def _inject_service_env(files: RepoFiles, source: ComponentDraft, target: Compon
 
 
 def _fill_client_credentials(source: ComponentDraft, conn: ServiceConnection) -> None:
-    """Fill in credentials that are empty because their values come from an uncommitted file."""
+    """Fill in credentials that are empty because their values come from an uncommitted file.
+
+    A password that was generated for the server also replaces the one that the client's declaration expects.
+    """
+    is_generated = conn.secret == f"{conn.host}/password"
+    own_password = rf"(?<=://{re.escape(conn.user)}:)[^@/\s]+(?=@{re.escape(conn.host)}(?:[:/]|$))"
     for name, variable in source.env.items():
         part = classify_connection_env(name, conn.service.prefixes) if variable.value == "" else None
         value = conn.value(part, "") if part in _FILLABLE_PARTS else _fill_url(variable.value or "", conn)
+        if value and is_generated and not variable.secret:
+            value = re.sub(own_password, conn.password, value)
         if value and value != variable.value:
             secret = conn.secret if "{secret}" in value else variable.secret
             source.env[name] = variable.model_copy(update={"value": value, "secret": secret})

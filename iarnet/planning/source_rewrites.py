@@ -42,15 +42,19 @@ def apply_rewrite_setting(component: Component) -> Component:
 def replace_rewrite_warnings(
     warnings: Iterable[AnalysisWarning], components: Iterable[Component]
 ) -> tuple[AnalysisWarning, ...]:
-    """Return `warnings` with one entry for each rewrite of `components`, in place of any earlier such entries."""
+    """Return `warnings` with one entry for each distinct rewrite of `components`, in place of earlier ones."""
     others = (warning for warning in warnings if warning.code not in (REWRITE_WARNING, REWRITE_OFF_WARNING))
     return (*others, *(warning for component in components for warning in _describe_rewrites(component)))
 
 
 def _describe_rewrites(component: Component) -> Iterator[AnalysisWarning]:
     name, is_on = component.name, component.rewrite_source
+    alike: dict[tuple[str, str], list[SourceRewrite]] = {}
     for rewrite in component.rewrites:
-        change = _describe_change(rewrite)
+        alike.setdefault((rewrite.reason, _describe_change(rewrite)), []).append(rewrite)
+    for (_, change), (rewrite, *others) in alike.items():
+        places = ", ".join(each.file + (f":{each.line}" if each.line else "") for each in others)
+        change += f" (also in {places})" if places else ""
         if is_on:
             outcome = f"IARNet {change}. Turn this off with `--set {name}.rewrite_source=false`."
         else:

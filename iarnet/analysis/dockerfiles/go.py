@@ -21,6 +21,7 @@ class GoBuild:
         frontend: The build of an embedded front end, and the path in the context where the program expects its
             output.
         data_dirs: Directories in the image that the program writes to.
+        migration_package: Like `package`, a second program that is installed as `MIGRATION_BINARY`.
     """
 
     version: str
@@ -37,15 +38,18 @@ class GoBuild:
     env: tuple[tuple[str, str], ...] = ()
     frontend: tuple[NodeBuild, str] | None = None
     data_dirs: tuple[str, ...] = ()
+    migration_package: tuple[str, ...] = ()
 
 
 GO_BINARY_PATH = "/out/program"
+MIGRATION_BINARY = "run-migrations"
 
 
 def generate_go_dockerfile(build: GoBuild) -> str:
     """Generate a Dockerfile for a Go program, which runs as user 10001 and owns the module's files in `/app`."""
     return instructions.join_lines(
         *go_build_stages(build, "build"),
+        _build_step(build, build.migration_package, MIGRATION_BINARY) if build.migration_package else None,
         instructions.remove_sources_step("go", "vendor"),
         "",
         "FROM busybox:stable",
@@ -78,7 +82,7 @@ def go_build_stages(build: GoBuild, name: str) -> list[str | None]:
         "COPY . /src" if build.directory != "." or build.replaces else "COPY . .",
         f"COPY --from=pages {json.dumps([frontend_output, f'/src/{build.frontend[1]}'])}" if build.frontend else None,
         instructions.format_run_instruction("go", "mod", "tidy") if build.needs_mod_init else None,
-        instructions.format_run_instruction(*_build_command(build), cache_dir="/root/.cache/go-build"),
+        _build_step(build, build.package, GO_BINARY_PATH),
     ]
 
 
@@ -93,20 +97,9 @@ def _download_steps(build: GoBuild) -> list[str]:
     return [f"COPY {json.dumps([*files, './'])}", instructions.format_run_instruction("go", "mod", "download")]
 
 
-def _build_command(build: GoBuild) -> list[str]:
+def _build_step(build: GoBuild, package: tuple[str, ...], output: str) -> str:
     tags = "timetzdata,osusergo,netgo" if build.cgo else "timetzdata"
     flags = '-s -w -linkmode external -extldflags "-static"' if build.cgo else "-s -w"
     modules = [] if build.locked or build.vendored else ["-mod=mod"]
-    return [
-        "go",
-        "build",
-        *modules,
-        "-trimpath",
-        "-tags",
-        tags,
-        "-ldflags",
-        flags,
-        "-o",
-        GO_BINARY_PATH,
-        *build.package,
-    ]
+    command = ("go", "build", *modules, "-trimpath", "-tags", tags, "-ldflags", flags, "-o", output, *package)
+    return instructions.format_run_instruction(*command, cache_dir="/root/.cache/go-build")

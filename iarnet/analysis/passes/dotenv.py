@@ -5,7 +5,7 @@ The example lists the project's environment variables, and some programs exit if
 
 from posixpath import dirname, join, normpath, relpath
 
-from iarnet.analysis.app_draft import AppDraft
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
 from iarnet.analysis.env_examples import is_usable_env_value, read_env_example
@@ -14,9 +14,9 @@ from iarnet.models.container import MAX_FILE_BYTES, ContainerFile
 
 _SOURCE_SUFFIXES = (".go", ".rs", ".py", ".js", ".ts", ".java", ".kt", ".cs")
 _QUOTED_ENV_NAME = r"[\"'`]((?!NODE_ENV)[A-Z][A-Z0-9]{0,40}(?:_[A-Z0-9]{1,40}){1,9})[\"'`]"
-_REQUIRED_DOTENV_LOAD = (
-    r"\bgodotenv\.Load\(|\bdotenvy?\(\)\s{0,20}\.(?:unwrap|expect)\(|\bSetConfig(?:File|Name)\(\"(?:\./)?\.env\""
-)
+_COMPILED_SUFFIXES = (".go", ".rs", ".java", ".kt", ".properties")
+_DOTENV_USE = r"[dD]otenv|(?:\"|file:)(?:\./)?(?:\.|(app\.))env\b|\bSetConfigName\(\"(app)\""
+"""A sign that a compiled program loads `.env`, or else Viper's customary `app.env`."""
 
 _ENV_FILE_OPTION = (
     r"\"(?:start|prod)[\w:-]{0,40}\"\s{0,9}:\s{0,9}\"[^\"\n]{0,200}"
@@ -51,20 +51,27 @@ def add_dotenv_file(files: RepoFiles, app: AppDraft) -> None:
         build = draft.build
         if build is None or draft.profile is None or draft.root is None:
             continue
-        if any(
-            True
-            for _ in files.grep(_REQUIRED_DOTENV_LOAD, draft.root, (".go", ".rs"), literals=("dotenv", "SetConfig"))
-        ):
-            path, _ = read_env_example(files, draft)
-            text = (files.text(path) or "") if path else ""
-            container_path = join(draft.facts.get("working_dir") or read_image_workdir(files, build) or "/", ".env")
-            file = ContainerFile(
-                name="dotenv", path=container_path, value=text if len(text.encode()) <= MAX_FILE_BYTES else ""
-            )
-            draft.add_file(file)
+        uses = files.grep(_DOTENV_USE, draft.root, _COMPILED_SUFFIXES, literals=("env", "SetConfigName"))
+        for name in sorted({"app.env" if any(use.groups) else ".env" for use in uses}):
+            is_other_format = name == "app.env" and not any(files.grep(r'"(?:app\.)?env"', draft.root, (".go",)))
+            if draft.profile.ecosystem in ("go", "rust", "java") and not is_other_format:
+                directory = draft.facts.get("working_dir") or read_image_workdir(files, build) or "/"
+                text = _format_dotenv(files, draft)
+                file = ContainerFile(name=name.replace(".", "dot"), path=join(directory, name), value=text)
+                if all(each.path != file.path for each in draft.facts.get("files", ())):
+                    draft.add_file(file)
         script = next(iter(files.grep(_ENV_FILE_OPTION, draft.root, ("package.json",))), None)
         name = normpath(join(dirname(script.path), script.groups[0])) if script else ""
         if script and not name.startswith("..") and not files.exists(name):
             subdirectory = relpath(draft.root, build.context) if build.dockerfile_inline else ""
             directory = draft.facts.get("working_dir") or join(read_image_workdir(files, build) or "/", subdirectory)
             draft.add_file(ContainerFile(name="dotenv", path=normpath(join(directory, script.groups[0])), value=""))
+
+
+def _format_dotenv(files: RepoFiles, draft: ComponentDraft) -> str:
+    """Return the text of the env file or its example. Viper decodes only the variables that the file names."""
+    path, values = read_env_example(files, draft)
+    text = (files.text(path) or "") if path else ""
+    if "github.com/spf13/viper" in draft.dependencies:
+        text += "".join(f"\n{name}=" for name in sorted(draft.env.keys() - values.keys()) if draft.has_env(name))
+    return text if len(text.encode()) <= MAX_FILE_BYTES else ""

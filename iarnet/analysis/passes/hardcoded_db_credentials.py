@@ -17,11 +17,18 @@ from iarnet.analysis.passes.sql_init_scripts import find_sql_database_name
 from iarnet.analysis.required_services import detect_required_services
 from iarnet.models.source_rewrite import SourceRewrite
 
-_SOURCE_SUFFIXES = {"javascript": (".js", ".mjs", ".cjs", ".ts", "config.json"), "php": (".php",)}
+_CONFIG_SUFFIXES = (".yaml", ".yml", ".toml", ".ini")
+_CONFIG_SECTION = re.compile(
+    r"(?im)^( {0,8})(?:database|datasource|db|mysql|postgres\w{0,2}):[ \r]{0,9}\n(?:\1[ #][^\n]{0,300}\n){1,40}"
+    r"|^\[(?:database|datasource|db|mysql|postgres\w{0,2})\][^\[]{1,2000}"
+)
+"""The section of a YAML, TOML or INI file that describes a SQL database."""
+_CONFIG_ENTRY = re.compile(r"(?m)^ {0,20}(\w{2,30}) {0,20}[:=] {0,20}[\"']?([^\s\"'#]{0,100})")
+_SOURCE_SUFFIXES = {"javascript": (".js", ".mjs", ".cjs", ".ts", "config.json", "bin/www"), "php": (".php",)}
 _SOURCE_SUFFIXES |= {
     "typescript": _SOURCE_SUFFIXES["javascript"],
     "python": (".py",),
-    "go": (".go",),
+    "go": (".go", *_CONFIG_SUFFIXES),
     "rust": (".rs",),
 }
 _DRIVER_PATTERNS = {
@@ -131,9 +138,13 @@ def _find_connection(
     suffixes = _SOURCE_SUFFIXES.get(str(draft.facts.get("language")), ())
     for path in list_source_files(files, draft.root or ".", suffixes, ("package.json", "composer.json")):
         text = (files.text(path) or "")[:200_000]
-        if ("localhost" not in text and "127.0.0.1" not in text) or not driver_pattern.search(text):
+        if "localhost" not in text and "127.0.0.1" not in text:
             continue
-        found = list(_connection_parts(text))
+        if path.endswith(_CONFIG_SUFFIXES):
+            is_config = driver_pattern is not _DRIVER_PATTERNS["mongo"] and not _NOT_CONFIG.search(path)
+            found = list(_configured_parts(text)) if is_config else []
+        else:
+            found = list(_connection_parts(text)) if driver_pattern.search(text) else []
         for part, value, offset in found:
             if part == "host" and re.fullmatch(_LOCALHOST, value):
                 hardcoded.host_lines[path].add((text.count("\n", 0, offset) + 1, value))
@@ -141,6 +152,20 @@ def _find_connection(
             ordered = found if path.endswith(".json") else reversed(found)
             hardcoded.parts = {part: value for part, value, _ in ordered}
     return hardcoded
+
+
+_NOT_CONFIG = re.compile(r"^\.|compose|test")
+
+
+def _configured_parts(text: str) -> Iterator[tuple[str, str, int]]:
+    """Yield each connection part in the database section of a configuration file as (part, value, offset)."""
+    for section in find_regex_matches(_CONFIG_SECTION, f"{text}\n"):
+        yield from ((part, value, section.start() + at) for part, value, at in _connection_parts(section[0]))
+        for entry in _CONFIG_ENTRY.finditer(section[0], section[0].find("\n")):
+            name = re.sub(r"^db_?(?=.)", "", entry[1].lower())
+            if part := "database" if name == "name" else _PARTS.get(name):
+                value = entry[2].partition(":")[0] if part == "host" else entry[2]
+                yield part, value, section.start() + entry.start(1)
 
 
 def _connection_parts(text: str) -> Iterator[tuple[str, str, int]]:
@@ -172,7 +197,8 @@ def _assigned_parts(text: str) -> Iterator[tuple[str, str, int]]:
     for found in find_regex_matches(_ASSIGNMENT, text):
         name = found[1].lower().replace("_", "")
         unprefixed = re.sub(r"^(?:db|mysql|database)(?=.)", "", name)
-        part = "database" if unprefixed == "name" != name else _PARTS.get(name) or _PARTS.get(unprefixed)
+        is_name = unprefixed == "name" != name or (found[1] == "NAME" and "." not in found[0])  # or Django's key
+        part = "database" if is_name else _PARTS.get(name) or _PARTS.get(unprefixed)
         line = text[text.rfind("\n", 0, found.start()) + 1 : found.start()]
         if part and not (part == "host" and (name == "hostname" or _LISTEN_CALL.search(line))):
             yield part, found[2] if found[2] is not None else found[3], found.start(1)

@@ -26,7 +26,7 @@ _SKIPPED_DIRS = split_into_word_set(
     "test tests __tests__ docs examples fixtures e2e mocks static public assets wwwroot .github k8s"
 )
 _SKIPPED_FILES = re.compile(
-    r"compose|package(?:-lock)?\.json|launchSettings|openapi|swagger|tsconfig|\.config\.[cm]?[jt]s|\.(?:spec|test)\."
+    r"compose|package(?:-lock)?\.json|launchSettings|openapi|swagger|tsconfig|\.config\.[cm]?[jt]s|[._](?:spec|test)\."
 )
 _SKIPPED_LINES = re.compile(r"(?i)\bcors|origin|redirect|callback|front_?end|client_?url|issuer|^\s*(?://|#|\*)")
 """Lines to leave alone: comments, URLs meant for browsers, and values that are only compared."""
@@ -79,6 +79,7 @@ def _localhost_matches(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -
         if _SKIPPED_DIRS.isdisjoint(match.local_path.split("/"))
         and not _SKIPPED_FILES.search(basename(match.path))
         and not _SKIPPED_LINES.search(match.text)
+        and not any((each.file, each.line) == (match.path, match.line) for each in draft.rewrites)
         and not any(draft.has_env(name) for name in _ENV_NAME.findall(match.text))
         and address_references.find_owning_component(app, match.path) is draft
     ]

@@ -8,6 +8,7 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.database_credentials import set_database_credentials
+from iarnet.analysis.env_examples import find_example_url_env
 from iarnet.analysis.javascript_env_usage import find_connection_url_env, find_mongo_base_url_env
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.analysis.service_connections import SOURCE_SUFFIXES
@@ -61,6 +62,7 @@ def _connection_env(files: RepoFiles, client: ComponentDraft, service: BackingSe
     parts = {name: part for name in client.env_reads if (part := classify_connection_env(name, service.prefixes))}
     url_env = {
         *find_connection_url_env(files, client, "mongo"),
+        *find_example_url_env(files, client, "mongo"),
         *(name for name, part in parts.items() if part == "url"),
     }
     return url_env, set(parts.values()) if "host" in parts.values() and not url_env else set()

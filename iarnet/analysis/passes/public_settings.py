@@ -30,7 +30,7 @@ def review_public_settings(files: RepoFiles, app: AppDraft) -> None:
     for draft in app.drafts:
         if draft.profile and draft.kind in SERVER_KINDS and draft.facts.get("framework") != "django":
             _warn_about_fixed_key(files, draft)
-        if draft.facts.get("framework") in ("django", "flask") and draft.kind in SERVER_KINDS:
+        if draft.facts.get("framework") in ("django", "flask", "fastapi") and draft.kind in SERVER_KINDS:
             for name in ("DEBUG", "DJANGO_DEBUG", "FLASK_DEBUG", "APP_DEBUG"):
                 _turn_debug_off(files, draft, name)
 

@@ -92,6 +92,8 @@ def _is_migrated_at_start(files: RepoFiles, app: AppDraft, draft: ComponentDraft
 def _adapt_migration(files: RepoFiles, draft: ComponentDraft, command: str) -> tuple[str, ...]:
     """Return the argument vector for the component's image, which is empty if the image has no shell."""
     build, command = draft.build, _adapt_to_image(files, draft, command)
+    if draft.facts.get("language") == "go" and build and (build.dockerfile or build.is_custom):
+        return ()  # Only a generated image has the programs at known paths.
     if not (build and build.dockerfile):
         return command_to_argv(command, draft.name)
     base, _ = read_base_image_and_env(files, build.dockerfile, build.target)

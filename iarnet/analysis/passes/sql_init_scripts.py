@@ -53,7 +53,8 @@ def add_sql_init_scripts(files: RepoFiles, app: AppDraft) -> None:
     for database in app.drafts:
         key = database.service.key if database.service and database.inferred else ""
         adapt = {"mysql": _adapt_for_mysql, "postgres": _adapt_for_postgres}.get(key)
-        for number, (path, text) in enumerate(_select_scripts(files)) if adapt else ():
+        scripts = (list(_select_scripts(files)) or _join_migrations(files, app, database)) if adapt else []
+        for number, (path, text) in enumerate(scripts):
             name = f"{number:02}-{to_component_name(basename(path)[:-4])}.sql"
             file = ContainerFile(name=name, path=f"{_INIT_DIR}/{name}", value=adapt(text) if adapt else text)
             database.add_file(file)
@@ -88,7 +89,10 @@ def _select_scripts(files: RepoFiles) -> Iterator[tuple[str, str]]:
     for path in [
         path
         for path in texts
-        if any(files.grep(re.escape(basename(path)), ".", _SOURCE_SUFFIXES, literals=(".sql",)))
+        if any(
+            not match.path.startswith(".")  # such as the configuration of CI
+            for match in files.grep(re.escape(basename(path)), ".", _SOURCE_SUFFIXES, literals=(".sql",))
+        )
     ]:
         del texts[path]  # The application runs this file itself.
     created: set[str] = set()
@@ -106,6 +110,27 @@ def _select_scripts(files: RepoFiles) -> Iterator[tuple[str, str]]:
             and re.search(r"(?i)\bINSERT INTO\b", text)
         ):
             yield path, text
+
+
+def _join_migrations(files: RepoFiles, app: AppDraft, database: ComponentDraft) -> list[tuple[str, str]]:
+    """Return, as one script, the migrations that a Go developer applies by hand with `migrate` or `goose`."""
+    clients = [draft for draft in app.drafts if draft.profile and draft.profile.ecosystem == "go"]
+    if app.declared_by or not clients or not all(draft.generated_dockerfile for draft in clients):
+        return []
+    texts = {path: files.text(path) or "" for path in files.find_by_suffix((".sql",), depth=_MAX_DEPTH + 1)[:500]}
+    paths = [path for path, text in texts.items() if path.endswith(".up.sql") or "+goose Up" in text]
+    paths.sort(key=lambda path: (len(re.split(r"\D", basename(path))[0]), path))
+    script = "\n".join(texts[path].partition("-- +goose Down")[0] for path in paths)
+    if len({*map(dirname, paths)}) != 1 or len(script.encode()) > MAX_FILE_BYTES * 0.9:
+        return []
+    if any(files.grep(r"[mM]igrat|goose", ".", (".go",), literals=("igrat", "goose"))):
+        return []
+    message = (
+        f"No program in the repository applies the migrations up to {basename(paths[-1])}, so they run only when "
+        f"{database.name} is created. Apply any that you add later yourself, or set a `release_command` that does."
+    )
+    database.warn("manual-migrations", message, paths[-1])
+    return [(paths[0], script)]
 
 
 def _candidate_files(files: RepoFiles) -> list[str]:

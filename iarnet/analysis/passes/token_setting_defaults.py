@@ -17,7 +17,7 @@ _UNITS_PER_DAY = {"MS": 86_400_000, "MI": 1_440, "SE": 86_400, "HO": 24, "DA": 1
 def set_auth_token_defaults(_files: RepoFiles, app: AppDraft) -> None:
     """Default the signing algorithm to HS256, and token lifetimes to one day, or one week for refresh tokens."""
     for draft in app.drafts:
-        for name in [name for name in draft.env_reads if not draft.has_env(name) and not _has_default(draft, name)]:
+        for name in [name for name in draft.env_reads if not draft.has_env_or_default(name)]:
             if (
                 value := "HS256"
                 if _ALGORITHM.fullmatch(name)
@@ -47,7 +47,3 @@ def _dummy_libsql_token(draft: ComponentDraft, name: str) -> str:
 
 
 _LIBSQL_TOKEN = re.compile(r"(?:(?:TURSO|LIBSQL|DATABASE|DB)_){1,3}AUTH_TOKEN")
-
-
-def _has_default(draft: ComponentDraft, name: str) -> bool:
-    return any(evidence.value for evidence in draft.evidence if evidence.fact == f"{draft.name}.env.{name}")

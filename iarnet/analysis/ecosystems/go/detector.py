@@ -13,6 +13,7 @@ from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.entry_ranking import EntryPoint, Signal, is_auxiliary_file, select_entry_point
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.go.embedded_frontend import find_embedded_frontend
+from iarnet.analysis.ecosystems.go.migrations import find_go_migration
 from iarnet.analysis.ecosystems.go.serve_subcommand import find_serve_subcommand
 from iarnet.analysis.ecosystems.go.source_scanner import (
     GoModule,
@@ -250,6 +251,12 @@ def _service_profile(
     context = workspace or _build_context(module)
     frontend = find_embedded_frontend(files, module, directories)
     build = _build_options(files, module, main, context, port, env_values, workspace is not None)
+    migration, program = find_go_migration(files, module, main.directory, main.binary)
+    if program:
+        build = replace(build, migration_package=_package_arguments(files, module, program))
+    texts = (text for directory in directories for text in module.packages[directory].values())
+    if framework == "gin" and not any("GIN_MODE" in text or "gin.Mode()" in text for text in texts):
+        build = replace(build, env=(*build.env, ("GIN_MODE", "release")))
     if frontend and frontend.build:
         source, target = (strip_root_prefix(context, path) for path in (frontend.source_dir, frontend.target))
         build = replace(build, frontend=(replace(frontend.build, source_dir=source), target))
@@ -270,6 +277,7 @@ def _service_profile(
         ),
         context=context,
         frontend_dirs=frozenset({frontend.source_dir} if frontend else ()),
+        migration_command=migration,
         port_env=listener.env_var if listener else None,
         evidence=tuple(evidence.entries),
         warnings=tuple(evidence.warnings),
@@ -367,12 +375,10 @@ def _build_options(
     in_workspace: bool,
 ) -> GoBuild:
     inside = strip_root_prefix(context, module.root)
-    sources = module.packages[main.directory] if files.exists(main.directory) else (main.directory,)
-    package = tuple("." if p == module.root else "./" + p.removeprefix(join_path(module.root, "")) for p in sources)
     data = find_sqlite_directories(module, module.reachable_packages(main.directory))
     return GoBuild(
         version=_image_tag(module.version),
-        package=package,
+        package=_package_arguments(files, module, main.directory),
         binary=main.binary,
         start=main.start,
         directory=inside,
@@ -390,6 +396,11 @@ def _build_options(
             sorted({normpath(f"/app/{path}" if path[0] != "/" else path) for path in data} - _EXISTING_DIRS)
         ),
     )
+
+
+def _package_arguments(files: RepoFiles, module: GoModule, directory: str) -> tuple[str, ...]:
+    sources = module.packages[directory] if files.exists(directory) else (directory,)
+    return tuple("." if p == module.root else "./" + p.removeprefix(join_path(module.root, "")) for p in sources)
 
 
 _EXISTING_DIRS = {"/", "/app", "/tmp", "/dev/shm"}

@@ -276,8 +276,26 @@ def find_migration_command(files: RepoFiles, root: str, process: PythonProcess, 
         named = migration_commands.APP_OBJECT.search(process.start)
         app = named[0] if named else strip_root_prefix(root, process.file) or _find_flask_app(files, root)
         command = migration_commands.python_migration_command(files, root, dependencies, app)
-        return command or _find_main_block_setup(files, root, process)
+        command = command or _find_main_block_setup(files, root, process)
+        is_needed = not command and named and "flask-sqlalchemy" in dependencies
+        return _format_table_creation(files, root, app) if is_needed else command
     return "python manage.py migrate --noinput" if find_manage_script(files, root) else ""
+
+
+def _format_table_creation(files: RepoFiles, root: str, app: str) -> str:
+    """Return a command that creates Flask-SQLAlchemy's tables if nothing does, because the author used a shell."""
+    creates = files.grep(r"(?i)^[^#]*(?:create_all\(|create table)", root, (".py", ".sql"))
+    if any(creates) or files.find_by_name(("alembic.ini",), root):
+        return ""
+    if not any(files.grep(r"^class \w+\([^)]*\bdb\.Model\b", root, (".py",), literals=("db.Model",))):
+        return ""
+    module, _, name = app.partition(":")
+    # Before version 3, the extension's state holds the database object.
+    code = (
+        f"import {module} as module; app = module.{name}; app.app_context().push(); "
+        "state = app.extensions.get('sqlalchemy'); state and vars(state).get('db', state).create_all()"
+    )
+    return f'python -c "{code}"'
 
 
 def _find_flask_app(files: RepoFiles, root: str) -> str:

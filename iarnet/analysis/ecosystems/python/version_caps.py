@@ -45,6 +45,7 @@ _REMOVED_APIS = (  # a removed API, and the last versions that have it
     (re.compile(r"\baiogram(?:\.utils)? import [^\n]{0,200}\bexecutor\b"), "aiogram<=2.99"),
     (re.compile(r"\btelegram\.ext import [^\n]{0,200}\bFilters\b"), "python-telegram-bot<=13.99"),
     (re.compile(r"\.TemplateResponse\(\s{0,40}[\"']"), "fastapi<=0.115.99"),  # requires Starlette 0.x
+    (re.compile(r"\bCryptContext\([^)]{0,100}bcrypt"), "bcrypt<=4.99"),  # Passlib's self-test fails with version 5
     (re.compile(r"\bmoviepy\.editor\b"), "moviepy<=1.99"),
     (re.compile(r"\blangchain\.(?:llms|chat_models|embeddings|vectorstores) import"), "langchain<=0.1.99"),
     (re.compile(r"\bgr\.(?:inputs|outputs)\."), "gradio<=3.99"),
@@ -74,6 +75,8 @@ def version_caps_from_usage(texts: Sequence[str], lines: Iterable[str]) -> tuple
         for requirement in requirements
         if not requirement.specifier and not requirement.url
     }
+    if all(requirement.name.lower() != "bcrypt" for requirement in requirements):
+        unpinned.add("bcrypt")  # an extra of Passlib
     caps = [
         cap
         for pattern, cap in _REMOVED_APIS
