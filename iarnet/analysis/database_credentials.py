@@ -1,6 +1,7 @@
 """Initialization of an added database with the credentials that the application already uses."""
 
 from iarnet.analysis.app_draft import ComponentDraft
+from iarnet.analysis.backing_services import build_service_component_fields
 
 
 def set_database_credentials(database: ComponentDraft, key: str, credentials: dict[str, str]) -> None:
@@ -23,3 +24,7 @@ def set_database_credentials(database: ComponentDraft, key: str, credentials: di
     database.env.clear()
     for variable, value in env.items():
         database.set_default_env(variable, value)
+    if database.service and database.inferred:  # The health check names the user and the database.
+        database.facts["health"] = build_service_component_fields(database.service, database.facts["image"], env)[
+            "health"
+        ]

@@ -82,6 +82,7 @@ BACKING_SERVICES = (
         scheme="mysql",
         drivers=split_into_word_set(
             "mysql mysql2 mysqlclient pymysql aiomysql asyncmy mysql-connector-python mariadb "
+            "flask-mysql flask-mysqldb "
             "github.com/go-sql-driver/mysql gorm.io/driver/mysql mysql-connector-java mysql-connector-j "
             "mariadb-java-client quarkus-jdbc-mysql quarkus-jdbc-mariadb quarkus-reactive-mysql-client "
             "vertx-mysql-client r2dbc-mysql r2dbc-mariadb mysql-connector mysql.data mysqlconnector mysql_async "
@@ -146,7 +147,7 @@ BACKING_SERVICES = (
         drivers=split_into_word_set(
             "pymongo motor mongoengine beanie mongodb mongoose go.mongodb.org/mongo-driver mongodb-driver-sync "
             "spring-boot-starter-data-mongodb spring-boot-starter-data-mongodb-reactive quarkus-mongodb-client "
-            "micronaut-mongo-reactive micronaut-mongo-sync "
+            "micronaut-mongo-reactive micronaut-mongo-sync flask-pymongo flask-mongoengine "
             "mongodb.driver mongodb/mongodb mongodb/laravel-mongodb ext-mongodb mongoid mongo mongodb_driver"
         ),
         prefixes="MONGO|MONGODB|SPRING_DATA_MONGODB|DATABASE|DB",

@@ -4,6 +4,7 @@ from collections.abc import Set
 
 _OPENCV = ((), ("libgl1", "libglib2.0-0"))
 _FFMPEG = ((), ("ffmpeg",))
+_MYSQL = (("gcc", "libc6-dev", "pkg-config", "default-libmysqlclient-dev"), ("libmariadb3",))
 _DLIB = (("cmake", "g++", "make"), ())
 
 _SYSTEM_PACKAGES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -15,11 +16,12 @@ _SYSTEM_PACKAGES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "face-recognition": _DLIB,
     "ffmpeg": _FFMPEG,
     "ffmpeg-python": _FFMPEG,
+    "flask-mysqldb": _MYSQL,
     "graphviz": ((), ("graphviz",)),
     "lightgbm": ((), ("libgomp1",)),
     "mediapipe": ((), ("libegl1", "libgl1", "libgles2", "libglib2.0-0")),
     "moviepy": _FFMPEG,
-    "mysqlclient": (("gcc", "libc6-dev", "pkg-config", "default-libmysqlclient-dev"), ("libmariadb3",)),
+    "mysqlclient": _MYSQL,
     "openai-whisper": _FFMPEG,
     "opencv-contrib-python": _OPENCV,
     "opencv-python": _OPENCV,

@@ -57,6 +57,10 @@ _GO_MYSQL_DSN = re.compile(rf"[\"`](\w{{1,60}}):([^@\"`\n]{{0,100}})@tcp\(({_LOC
 _DATABASE_URL = re.compile(
     rf"(?:mongodb|mysql|postgres(?:ql)?)://(?:(\w+):([^@/\s]+)@)?({_LOCALHOST})(?::\d+)?(?:/(\w+))?"
 )
+_SEQUELIZE_CALL = re.compile(
+    r"\bnew Sequelize\(\s{0,40}[\"']([\w-]{1,60})[\"'],\s{0,40}[\"'](\w{1,60})[\"'],"
+    rf"\s{{0,40}}[\"']([^\"'\n]{{0,100}})[\"'][^)]{{0,200}}?\bhost: ?[\"']({_LOCALHOST})"
+)
 _PARTS = {
     **dict.fromkeys(("host", "hostname", "server", "servername"), "host"),
     **dict.fromkeys(("user", "username"), "user"),
@@ -173,6 +177,7 @@ def _connection_parts(text: str) -> Iterator[tuple[str, str, int]]:
     for expression, parts in (
         (_MYSQLI_CALL, ("host", "user", "password", "database")),
         (_PDO_DSN, ("host", "database", "user", "password")),
+        (_SEQUELIZE_CALL, ("database", "user", "password", "host")),
         (_GO_MYSQL_DSN, ("user", "password", "host", "database")),
         (_DATABASE_URL, ("user", "password", "host", "database")),
     ):

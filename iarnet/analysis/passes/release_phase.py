@@ -42,6 +42,8 @@ def add_release_phases(files: RepoFiles, app: AppDraft) -> None:
             declared = _WRAPPER.sub("", declared)  # the image has the packages on its PATH, but not the tool
         migration = claim(draft, draft.profile.migration_command) if draft.profile and is_server else ""
         is_migrated = migration and (_runs_migrations(files, declared) or _is_migrated_at_start(files, app, draft))
+        if " manage.py migrate" in migration and not is_migrated:
+            migration = _add_missing_django_migrations(files, draft, migration)
         mentioned = find_setup_commands(files, draft) if is_server else ()
         release = ReleasePhase(
             migration=_adapt_migration(files, draft, migration) if migration else (),
@@ -57,6 +59,30 @@ def add_release_phases(files: RepoFiles, app: AppDraft) -> None:
                 error.where = source.location if (source := draft.evidence_of(key)) else error.where
                 raise
         draft.facts["release"] = release
+
+
+def _add_missing_django_migrations(files: RepoFiles, draft: ComponentDraft, command: str) -> str:
+    """Return a command that first generates the migrations of installed applications that have models but none."""
+    root = draft.root or "."
+    models = files.grep(r"^class \w+\((?:models\.Model|Abstract\w*User)\b", root, ("/models.py",))
+    listed = files.grep(r"^[^#]*?[\"']([a-z][\w.]{0,99}?)(?:\.apps\.\w+)?[\"']\s*[,\]]", root, ("/settings.py",))
+    installed = {match.groups[0].rpartition(".")[2] for match in listed}
+    missing = [
+        directory
+        for directory in sorted({dirname(match.path) for match in models})
+        if basename(directory) in installed
+        and all(basename(path) == "__init__.py" for path in files.find_by_suffix((".py",), f"{directory}/migrations"))
+        and not any(files.grep(r"\blabel = ", directory, ("/apps.py",)))
+    ]
+    if not missing or not draft.generated_dockerfile:
+        return command
+    labels = " ".join(map(basename, missing))
+    message = (
+        f"{draft.name}: the repository lacks migrations, so tables are created but never changed. Before you change "
+        f"a model, run `python manage.py makemigrations {labels}` and commit the result."
+    )
+    draft.warn("manual-migrations", message, f"{missing[0]}/models.py")
+    return f"python manage.py makemigrations --noinput {labels} && {command} --fake-initial"
 
 
 def _read_start(files: RepoFiles, draft: ComponentDraft) -> tuple[str, str]:

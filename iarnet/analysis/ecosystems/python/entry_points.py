@@ -277,7 +277,7 @@ def find_migration_command(files: RepoFiles, root: str, process: PythonProcess, 
         app = named[0] if named else strip_root_prefix(root, process.file) or _find_flask_app(files, root)
         command = migration_commands.python_migration_command(files, root, dependencies, app)
         command = command or _find_main_block_setup(files, root, process)
-        is_needed = not command and named and "flask-sqlalchemy" in dependencies
+        is_needed = not command and named and "flask-sqlalchemy" in dependencies and "--chdir" not in process.start
         return _format_table_creation(files, root, app) if is_needed else command
     return "python manage.py migrate --noinput" if find_manage_script(files, root) else ""
 

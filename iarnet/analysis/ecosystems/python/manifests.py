@@ -165,6 +165,17 @@ def _read_requirements(files: RepoFiles, root: str, project: PythonProject, evid
         return
     project.requirements, project.install_files = selected, []
     _read_requirements_file(files, root, selected, project, evidence)
+    portable = [line for line in project.requirement_lines if not _HOST_ONLY_PACKAGE.match(line)]
+    has_options = re.search(r"(?m)(?:^|\s)--?[a-z]|^\.", files.text(join_path(root, selected)) or "")
+    if portable != project.requirement_lines and not has_options:
+        project.requirements = None
+        project.inline_requirements = [re.split(r"\s#", line)[0].strip() for line in portable]
+
+
+_HOST_ONLY_PACKAGE = re.compile(
+    r"(?i)(?:pywin32|pypiwin32|pywinpty|twisted[_-]iocpsupport|windows[_-]curses|pkg[_-]resources)(?![\w-])[^;]*$"
+)
+"""A line that `pip freeze` writes on Windows or Debian, and that cannot be installed in an image."""
 
 
 def _read_requirements_file(

@@ -175,6 +175,26 @@ def test_runs_the_migration_command_of_a_go_project(files: dict[str, str], comma
     assert ('"-o", "run-migrations", "./migrate"' in dockerfile(files)) == (command == "./run-migrations")
 
 
+def test_generates_django_migrations_that_are_not_committed() -> None:
+    model = "class A(models.Model): ...\n"
+    settings = "INSTALLED_APPS = [\n  'blog.apps.Config',\n  'shop',\n  # 'old',\n]\n"
+    files = DJANGO | {f"{name}/models.py": model for name in ("blog", "shop", "old")} | {"site/settings.py": settings}
+    files |= {"blog/migrations/__init__.py": "", "shop/migrations/0001_initial.py": ""}
+    assert built(files).release.migration[-1].startswith("python manage.py makemigrations --noinput blog && ")
+    assert "manual-migrations" in {each.code for each in run(files).warnings}
+
+
+def test_omits_requirements_of_the_developers_system() -> None:
+    text = dockerfile({**FLASK, "requirements.txt": "flask==3.0.0  # web\r\npywin32==306\r\n"})
+    assert 'RUN ["pip", "install", "flask==3.0.0"]' in text
+
+
+def test_database_and_its_health_check_have_the_credentials_of_sequelize() -> None:
+    server = database({**NODE, "b.js": "new Sequelize('shop', 'me', 'pw', {dialect: 'postgres', host: 'localhost'})"})
+    assert env(server) == {"POSTGRES_DB": "shop", "POSTGRES_PASSWORD": "pw", "POSTGRES_USER": "me"}
+    assert server.health.command[-4:] == ("-U", "me", "-d", "shop")
+
+
 def test_creates_flask_tables_if_nothing_else_does() -> None:
     assert "create_all()" in built(FLASK).release.migration[-1]
     assert not built({**FLASK, "app.py": FLASK["app.py"] + "db.create_all()\n"}).release.migration
