@@ -290,12 +290,23 @@ class DeploymentRecordActivities:
             fault_injection.crash_if_fault_armed("revision.running")
         else:
             await apps.set_status(deployment.app, _app_status(finish, running), deployment.epoch)
+            await self._record_added_volumes(finish, running)
         await self._report_waiting_components(finish)
         if finish.reverted_overrides:
             app = await apps.get(deployment.app)
             last = await self._store.revisions.get(app.name, app.revision)
             before = last.settings if last else AppOverrides()
             await apps.set_overrides(app.name, revert_overrides(app.settings, before, finish.reverted_overrides))
+
+    async def _record_added_volumes(self, finish: FinishChangeInput, running: list[Instance]) -> None:
+        """Record the revision that a rollback has deployed, if that is a copy with volumes for written data."""
+        deployment, revisions = finish.deployment, self._store.revisions
+        number = max((each.revision for each in running if each.epoch == deployment.epoch), default=0)
+        if finish.status != "failed" and number > max(finish.progress.revision, deployment.previous_revision):
+            copy = await revisions.get(deployment.app, number)
+            previous = await revisions.get(deployment.app, deployment.previous_revision)
+            if copy and previous and copy.components != previous.components:
+                await self._store.apps.set_revision(deployment.app, number, deployment.epoch)
 
     async def _report_waiting_components(self, finish: FinishChangeInput) -> None:
         """Mark a deployed application as degraded if components wait for a provider, and say for which."""

@@ -171,6 +171,8 @@ class InstanceActivities:
             if found and found.app != op_input.app:
                 # The name belongs to another application's instance, so ours was never created.
                 return None
+            if found and self._files:
+                await self._files.prepare(operation.provider_id, operation.files)
             await stop_job_runs(self._store, op_input.app, operation.provider_id, self._clock, operation.instance)
             if found and self._logs:
                 await stack.enter_async_context(self._logs.retain_during_removal(provider, found))
@@ -210,11 +212,11 @@ class InstanceActivities:
 
     async def _restore_files(self, op_input: OperationInput, spec: InstanceSpec) -> list[str]:
         operation = op_input.operation
-        if not (self._files and operation.files and operation.files.restore):
+        if not (self._files and operation.files and (operation.files.restore or operation.files.carry)):
             return []
         await self._check_epoch(op_input)
         run = {"workflow_id": activity.info().workflow_id or "", "run_id": activity.info().workflow_run_id or ""}
-        return await self._files.restore(spec, operation.provider_id, operation.files.restore, **run)
+        return await self._files.restore(spec, operation.provider_id, operation.files, **run)
 
     async def _deploy(self, op_input: OperationInput, provider: Provider, spec: InstanceSpec) -> Instance:
         if not (self._files and op_input.operation.files and op_input.operation.files.may_recreate):

@@ -1,6 +1,6 @@
 """Activities that turn a change request into a plan: resolve the revision, place it, diff, and reserve capacity."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from datetime import timedelta
@@ -13,6 +13,7 @@ from activities.heartbeat import auto_heartbeat
 from activities.newer_instances import check_volume_locations
 from activities.options import build_task_queue, node_task_queue
 from iarnet.apps.default_domains import DefaultDomains
+from iarnet.apps.prepare.carried_data import CarriedData, find_carried_data
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.image_pins import (
     describe_image_updates,
@@ -180,13 +181,11 @@ class PlanningActivities:
                     await self._revisions.check_privileges(prepare, target.revision)
                     if record := find_needed_volume(unconfirmed, target.revision.components):
                         raise build_unconfirmed_volume_error(record)
-                    placed = await self._place(prepare, target.revision, snapshot, rollouts)
-                    if _moves_instance_name(target.revision, placed.placement, snapshot):
-                        target = await self._revisions.renumber_target(target)
-                    plan = await self._plan_deployment(prepare, target, placed, snapshot, rollouts)
+                    target, plan, carried = await self._plan_with_data(prepare, target, snapshot, rollouts)
+                    plan = await self._reserve_capacity(prepare, plan, snapshot)
                 else:
-                    plan = await self._plan_teardown(prepare, snapshot)
-                plan = await self._files.review(prepare, plan, target.revision if target else None, snapshot.actual)
+                    plan, carried = await self._plan_teardown(prepare, snapshot), CarriedData()
+                plan = await self._files.review(prepare, plan, target.revision if target else None, snapshot, carried)
                 plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
                 plan = _add_settings(plan, prepare, settings)
                 _check_size(plan)
@@ -292,6 +291,39 @@ class PlanningActivities:
         keys = {each.name for each in found if each.kind == "volume" and each.app == app and not each.misnamed}
         return tuple(sorted(keys | {each.key for each in snapshot.volumes if each.provider_id == provider_id}))
 
+    async def _plan_with_data(
+        self,
+        prepare: PrepareChangeInput,
+        target: TargetRevision,
+        snapshot: AppStateSnapshot,
+        rollouts: RolloutPlanner,
+    ) -> tuple[TargetRevision, Plan, CarriedData]:
+        """Plan a deployment, and plan it again with more volumes if it would leave data behind."""
+
+        async def plan_target(target: TargetRevision, filled: Collection[str]) -> tuple[TargetRevision, Plan]:
+            placed = await self._place(prepare, target.revision, snapshot, rollouts)
+            if _moves_instance_name(target.revision, placed.placement, snapshot):
+                target = await self._revisions.renumber_target(target)
+            return target, await self._plan_deployment(prepare, target, placed, snapshot, rollouts, filled)
+
+        target, plan = await plan_target(target, prepare.request.restore_files)
+        carried = await find_carried_data(
+            self._store, self._providers, prepare=prepare, plan=plan, revision=target.revision, snapshot=snapshot
+        )
+        if carried.components:
+            target = await self._revisions.add_volumes(target, carried)
+        if carried.components or carried.directories:
+            target, plan = await plan_target(target, {*prepare.request.restore_files, *carried.directories})
+        return target, plan, carried
+
+    async def _reserve_capacity(self, prepare: PrepareChangeInput, plan: Plan, snapshot: AppStateSnapshot) -> Plan:
+        reservations = deployment_leases(plan.operations, prepare.deployment.epoch, snapshot.states)
+        if prepare.dry_run:
+            await self._store.quotas.check(reservations)
+            return plan
+        operations = add_grants(plan.operations, await self._reserve(reservations, snapshot))
+        return plan.model_copy(update={"operations": operations})
+
     async def _plan_deployment(
         self,
         prepare: PrepareChangeInput,
@@ -299,7 +331,9 @@ class PlanningActivities:
         placed: PlacementResult,
         snapshot: AppStateSnapshot,
         rollouts: RolloutPlanner,
+        filled: Collection[str],
     ) -> Plan:
+        """Plan without reserving capacity. The volumes of the components `filled` get their old instances' files."""
         revision = target.revision
         request = prepare.request
         placement, scope = placed.placement, placed.scope
@@ -325,7 +359,7 @@ class PlanningActivities:
             scope=scope,
             unreachable=snapshot.unreachable,
             restart=() if prepare.compensation else list_recreated_components(revision, request),
-            singletons={c.name for c in revision.components if c.singleton} | request.restore_files.keys(),
+            singletons={c.name for c in revision.components if c.singleton} | {*filled},
             force_replace=network.stale_components,
         )
         operations, kept = diff_instances(state)
@@ -368,11 +402,6 @@ class PlanningActivities:
         operations = network.add_operations(operations, kept, reroutes=staging.is_new)
         operations = add_setup_hints(add_release_steps(operations, revision, steps), revision)
         clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
-        reservations = deployment_leases(operations, prepare.deployment.epoch, snapshot.states)
-        if prepare.dry_run:
-            await self._store.quotas.check(reservations)
-        else:
-            operations = add_grants(operations, await self._reserve(reservations, snapshot))
         return Plan(
             app=request.app,
             revision=revision.number,

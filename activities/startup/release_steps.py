@@ -1,11 +1,9 @@
 """The containers of a release phase. Each takes the name, lease and record of the instance that follows it."""
 
-import tarfile
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import aclosing, nullcontext
+from contextlib import nullcontext
 from dataclasses import dataclass
 from posixpath import dirname
-from tempfile import TemporaryFile
 
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.readiness import wait_for_instance
@@ -13,7 +11,6 @@ from iarnet.errors import InstanceExited, NotReady
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.release_phase import ReleaseStep, format_history_key
-from iarnet.models.resources import MIB
 from iarnet.models.written_files import FileQuery
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.monitoring.log_collector import AppLogCollector
@@ -23,9 +20,6 @@ from iarnet.providers.capabilities import get_written_files
 from iarnet.store.base import Store
 
 _COMMAND_NOT_FOUND = 127
-_SQLITE_HEADER = b"SQLite format 3\0"
-"""The first bytes of a database file (https://www.sqlite.org/fileformat.html)."""
-_MAX_SCANNED_BYTES = 64 * MIB
 
 
 @dataclass(frozen=True)
@@ -101,8 +95,10 @@ class ReleaseRunner:
         return []
 
     async def _require_database_on_volume(self, job: InstanceSpec, step: ReleaseStep) -> None:
-        """Have the change add a volume for a SQLite file that would disappear with the container."""
-        if not (path := await self._find_sqlite_file(job.name)):
+        """Have the change add a volume for a database file that would disappear with the container."""
+        files = get_written_files(self.provider)
+        databases = (await files.scan_files(job.name, FileQuery())).data.databases if files else ()
+        if not (path := next(iter(databases), "")):
             return
         key, directory = f"{job.component}.volumes.sqlite", dirname(path)
         error = InstanceExited(
@@ -116,24 +112,3 @@ class ReleaseRunner:
         )
         error.observed = {key: directory} if directory != "/" else {}
         raise error
-
-    async def _find_sqlite_file(self, name: str) -> str:
-        files = get_written_files(self.provider)
-        scan = await files.scan_files(name, FileQuery()) if files else None
-        if not (files and scan and scan.directories) or scan.size_bytes > _MAX_SCANNED_BYTES:
-            return ""
-        with TemporaryFile() as spool:
-            async with aclosing(files.export_files(name)) as chunks:
-                async for chunk in chunks:
-                    if spool.tell() > 2 * _MAX_SCANNED_BYTES:  # the size may come from a peer
-                        return ""
-                    spool.write(chunk)
-            spool.seek(0)
-            try:
-                with tarfile.open(fileobj=spool, mode="r:") as archive:
-                    for member in (each for each in archive if each.isfile()):
-                        if (file := archive.extractfile(member)) and file.read(len(_SQLITE_HEADER)) == _SQLITE_HEADER:
-                            return f"/{member.name.removeprefix('./')}"
-            except tarfile.TarError:
-                return ""
-        return ""

@@ -70,7 +70,7 @@ from iarnet.models.variables import (
     format_variable_key,
     parse_variable_key,
 )
-from iarnet.models.written_files import validate_directory
+from iarnet.models.written_files import AUTO_VOLUMES_FIELD, validate_directory
 from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewrite_warnings
 from iarnet.secrets.base import app_secret_prefix
 
@@ -483,6 +483,13 @@ def _override_schedule(component: Component, field: str, value: str) -> tuple[Jo
     return tuple(schedules.values())
 
 
+def _check_auto_volumes(_: Component, value: str) -> dict[str, Any]:
+    """Change no field, because planning reads the override itself."""
+    if value not in ("true", "false"):
+        raise ValueError("Expected true or false.")
+    return {}
+
+
 def _override_volume(component: Component, value: str, name: str) -> dict[str, Any]:
     """Add a volume, unless the path has one. It is seeded, so that later commits still update the image's files."""
     if (path := validate_directory(value)) == "/":
@@ -551,6 +558,7 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "replicas": lambda _, value: {"replicas": _parse_integer(value)},
     "singleton": lambda _, value: {"singleton": _parse_boolean(value)},
     "rewrite_source": lambda _, value: {"rewrite_source": _parse_boolean(value)},
+    AUTO_VOLUMES_FIELD: _check_auto_volumes,
     "smoke_test": lambda _, value: {"smoke_test": _parse_boolean(value)},
     "session_affinity": lambda _, value: {"session_affinity": None if value == "none" else value},
     "keep_alive": lambda _, value: {"keep_alive": _parse_boolean(value)},

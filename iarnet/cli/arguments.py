@@ -25,7 +25,7 @@ _SET_HELP = (
     "value removes it. Repeatable. KEY is COMPONENT.env.NAME or COMPONENT.FIELD, where FIELD is one "
     "of: replicas, singleton, kind, image, command, entrypoint, port, publish, cpu, memory, storage, gpu, user, "
     "bandwidth, working_dir, capabilities, drain_timeout, stop_grace_period, session_affinity, pull_policy, restart, "
-    "release_command, setup_command, smoke_test, "
+    "release_command, setup_command, smoke_test, auto_volumes, "
     "keep_alive, rewrite_source; health.type, .path, .service, .port, .command, .interval, .timeout, .start_period, "
     ".retries, .restart_after, .startup_only; "
     "limits.connections, .pending, .requests, .retries; ejection.after, .for, .percent; "

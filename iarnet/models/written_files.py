@@ -3,6 +3,7 @@
 import hashlib
 import posixpath
 import re
+from collections.abc import Collection
 from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field
@@ -11,6 +12,9 @@ from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 
 MAX_DIRECTORIES = 20
 MAX_DIRECTORY_LENGTH = 255
+AUTO_VOLUMES_FIELD = "auto_volumes"
+"""The override that, if `false`, keeps a component's data from being moved into volumes (decision 0293)."""
+SHARED_DIRECTORIES = ("/etc", "/opt", "/usr", "/usr/local", "/usr/share", "/var", "/var/lib")
 CONFIRMATION_FIELD = "keep_containers"
 """The location of the `ConfirmationRequired` error about files that are too large to save."""
 
@@ -46,13 +50,43 @@ class FileQuery(Value):
     stop_epoch: int | None = Field(default=None, ge=0)
 
 
+class WrittenData(Value):
+    """The written files that are evidently data: embedded `databases`, and `directories` such as `uploads`."""
+
+    databases: Directories = ()
+    directories: Directories = ()
+
+    @property
+    def locations(self) -> dict[str, str]:
+        """The directory that a volume must hold, by the path to copy. No volume can replace one of the system."""
+        files = (each for each in self.databases if not any(is_within(each, other) for other in self.directories))
+        found = {each: posixpath.dirname(each) for each in files} | {each: each for each in self.directories}
+        return {path: found[path] for path in sorted(found) if found[path] not in ("/", *SHARED_DIRECTORIES)}
+
+
 class FileScan(Value):
-    """The result of a scan. `size_bytes` is an upper bound, and `problem` says why the files are unknown."""
+    """The result of a scan. `size_bytes` is an upper bound, and `problem` says why the files are unknown.
+
+    `directories` hold all the files, and `other_directories` those that are not in the locations of `data`.
+    """
 
     directories: Directories = ()
+    data: WrittenData = WrittenData()
+    other_directories: Directories = ()
     size_bytes: int = Field(default=0, ge=0)
     was_killed: bool = False
     problem: str = Field(default="", max_length=500)
+
+    def select_data(self, directories: Collection[str]) -> dict[str, str]:
+        """Return the locations of the data within `directories`."""
+        return {path: d for path, d in self.data.locations.items() if any(is_within(d, each) for each in directories)}
+
+    def list_remaining(self, directories: Collection[str]) -> tuple[str, ...]:
+        """Return the directories that have files other than the data within `directories`."""
+        if not (selected := self.select_data(directories)):
+            return self.directories
+        others = (directory for path, directory in self.data.locations.items() if path not in selected)
+        return tuple(sorted({*self.other_directories, *others}))[:MAX_DIRECTORIES]
 
 
 class FileHandling(Value):
@@ -63,12 +97,14 @@ class FileHandling(Value):
         is_final: No component remains to which a user could add a volume.
         may_recreate: A stopped instance is adopted, and the provider replaces it if it cannot start.
         restore: The directories whose files this change copies into volumes.
+        carry: The directories whose data, and no other file, goes into the volumes of the component's next instance.
     """
 
     discard: bool = False
     is_final: bool = False
     may_recreate: bool = False
     restore: Directories = ()
+    carry: Annotated[tuple[Directory, ...], Field(exclude_if=lambda directories: not directories)] = ()
 
 
 class SavedFiles(Value):
@@ -76,6 +112,8 @@ class SavedFiles(Value):
 
     They are in an `archive` in the store, or still in the stopped `container`. An archive is `incomplete` while it is
     written. `directories` is empty if they are unknown, and `restored` lists those that were copied into a volume.
+    `carried` maps the paths that the component's next instance gets without a request to the directory that needs a
+    volume, and `pending` lists those that are not copied yet.
     """
 
     id: SavedFilesId
@@ -87,6 +125,8 @@ class SavedFiles(Value):
     storage: Literal["archive", "container", "incomplete"]
     directories: Directories
     restored: Directories = ()
+    carried: dict[str, str] = {}
+    pending: tuple[str, ...] = ()
     size_bytes: int
     saved_at: Timestamp
     expires_at: Timestamp

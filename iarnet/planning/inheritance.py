@@ -19,7 +19,7 @@ _INHERITED_FIELDS = frozenset(
     {
         *("env", "file", "build", "add", "needs", "kind", "command", "entrypoint", "port", "publish", "health"),
         *("cpu", "memory", "singleton", "user", "working_dir", "drain_timeout", "stop_grace_period", "restart"),
-        *("rewrite_source", "keep_alive", "release_command", "setup_command", "smoke_test"),
+        *("rewrite_source", "keep_alive", "release_command", "setup_command", "smoke_test", "auto_volumes"),
     }
 )
 _VARIABLE_KEY = re.compile(r"[^.]+\.(?:env|file|build\.args|build)\.(.+)")

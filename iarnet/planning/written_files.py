@@ -2,40 +2,55 @@
 
 import re
 import shlex
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import chain, count
 
+from iarnet.models.app import Revision
 from iarnet.models.component import Component, Volume
 from iarnet.models.instance import Instance
 from iarnet.models.plan import WARNING_PREFIX, Operation
 from iarnet.models.quantity import format_size
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.models.written_files import FileHandling, SavedFiles, is_within
+from iarnet.models.written_files import AUTO_VOLUMES_FIELD, FileHandling, SavedFiles, is_within
+
+ALL_DATA = ("/",)
+"""The `carry` of a stop. Only the next start decides on the volumes."""
 
 _SUBJECT = "wrote files outside its volumes"
 
 
 def assign_file_handling(
-    operations: Sequence[Operation], request: ChangeRequest, actual: Iterable[Instance], remaining: Collection[str]
+    operations: Sequence[Operation],
+    request: ChangeRequest,
+    actual: Iterable[Instance],
+    remaining: Collection[str],
+    carry: Mapping[str, tuple[str, ...]],
 ) -> tuple[Operation, ...]:
-    """Return the operations with their `files`. `remaining` names the components that can get a volume afterward."""
+    """Return the operations with their `files`. `remaining` names the components that can get a volume afterward.
+
+    `carry` has, by component, the directories whose data goes into volumes.
+    """
     removed = {op.instance for op in operations if op.kind == "remove"}
     stopped = {each.name for each in actual if each.state == "exited"} - removed
     discard = request.cause == "delete" and not request.keep_data
     first: dict[str, str] = {}
 
     def assign(op: Operation) -> Operation:
-        restore = request.restore_files.get(op.component, ())
+        restore, carried = request.restore_files.get(op.component, ()), carry.get(op.component, ())
         files, after = FileHandling(), op.after
         if op.kind == "remove":
-            files = FileHandling(discard=discard, is_final=op.component not in remaining, restore=restore)
+            files = FileHandling(
+                discard=discard, is_final=op.component not in remaining, restore=restore, carry=carried
+            )
         elif op.kind == "release":
             files = FileHandling(discard=discard)
         elif op.kind == "deploy":
             # Replicas share the volume, so the first one fills it while the others wait.
-            if restore and first.setdefault(op.component, op.id) != op.id:
-                restore, after = (), (*after, first[op.component])
-            files = FileHandling(restore=restore, may_recreate=op.instance in stopped and not op.is_skipped)
+            if (restore or carried) and first.setdefault(op.component, op.id) != op.id:
+                restore, carried, after = (), (), (*after, first[op.component])
+            files = FileHandling(
+                restore=restore, carry=carried, may_recreate=op.instance in stopped and not op.is_skipped
+            )
         return op.model_copy(update={"files": None if files == FileHandling() else files, "after": after})
 
     return tuple(map(assign, operations))
@@ -46,14 +61,23 @@ def find_volume(volumes: Iterable[Volume], directory: str) -> Volume | None:
     return max((v for v in volumes if is_within(directory, v.path)), key=lambda v: len(v.path), default=None)
 
 
-def build_volume_overrides(component: Component, directories: Iterable[str]) -> dict[str, str]:
-    """Return the overrides that add a volume for each directory which is not in one."""
+def may_carry_data(revision: Revision, component: Component) -> bool:
+    """Return whether a component may get volumes unasked. They would rule out a staged rollout."""
+    is_declined = revision.settings.values.get(f"{component.name}.{AUTO_VOLUMES_FIELD}") == "false"
+    return not (is_declined or component.kind == "job" or (component.rollout and component.rollout.is_staged))
+
+
+def build_volume_overrides(
+    component: Component, directories: Iterable[str], taken: Collection[str] = ()
+) -> dict[str, str]:
+    """Return the overrides that add a volume for each directory which is not in one. None gets a name in `taken`."""
     volumes = list(component.volumes)
     for directory in sorted(directories):
         if not find_volume(volumes, directory):
             stem = "-".join(re.findall(r"[a-z0-9]+", directory.lower()))[-36:].strip("-") or "files"
             names = chain([stem], (f"{stem}-{number}" for number in count(2)))
-            volumes.append(Volume(name=next(n for n in names if all(v.name != n for v in volumes)), path=directory))
+            used = {*taken, *(volume.name for volume in volumes)}
+            volumes.append(Volume(name=next(name for name in names if name not in used), path=directory))
     return {f"{component.name}.volumes.{v.name}": v.path for v in volumes[len(component.volumes) :]}
 
 
@@ -85,6 +109,14 @@ def describe_saved_files(saved: SavedFiles, *, is_final: bool, problem: str = ""
         download if not command or "/" in saved.directories else "",
     )
     return WARNING_PREFIX + " ".join(filter(None, sentences))
+
+
+def describe_pending_data(saved: SavedFiles) -> str:
+    """Return the note about the data that a component's next instance gets."""
+    return (
+        f"{saved.component}'s data in {', '.join(saved.pending)} is saved until {saved.expires_at:%Y-%m-%d %H:%M} "
+        "UTC. A start before then moves it into a volume."
+    )
 
 
 def select_file_warnings(notes: Iterable[str]) -> tuple[str, ...]:

@@ -6,9 +6,15 @@ for any part of one name.
 
 import posixpath
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 
-from iarnet.models.written_files import MAX_DIRECTORIES, MAX_DIRECTORY_LENGTH, is_within
+from iarnet.models.written_files import (
+    MAX_DIRECTORIES,
+    MAX_DIRECTORY_LENGTH,
+    SHARED_DIRECTORIES,
+    WrittenData,
+    is_within,
+)
 
 NEVER_DATA = {
     "temporary files": "/tmp /var/tmp /run /var/run /var/lock /dev /proc /sys",
@@ -43,7 +49,18 @@ RARELY_DATA = {
 _DATA_DIRECTORY = re.compile(r"(?i)uploads?|media|attachments|storage|data|files")
 _GENERATED_NAME = re.compile(r"\d[\d_-]*|[0-9a-f-]{8,}")
 _MAX_SIBLINGS = 4
-_SHARED_DIRECTORIES = ("/etc", "/opt", "/usr", "/usr/local", "/usr/share", "/var", "/var/lib")
+_UPLOAD_DIRECTORY = re.compile(r"(?i)(?:.*[-_])?upload(?:s|ed)?(?:[-_].*)?|attachments")
+_BUILD_DIRECTORY = re.compile(r"_?build|dist|out|target|\.output|vendor")
+_TOOL_DIRECTORY = re.compile(r"/\.(?!data/|local/)[^/]*/")
+"""A hidden directory, such as the profile of a headless browser."""
+_DATABASE_NAME = re.compile(r"(?i)\.(?:db3?|s3db|sqlite3?|b?bolt|boltdb|duckdb|litedb|mdb|nedb|realm)\Z")
+_DATABASE_HEADER = re.compile(rb"SQLite format 3\x00|H:2,|.{16}\xed\xda\x0c\xed|.{8}DUCK", re.DOTALL)
+"""The magic numbers of SQLite (https://www.sqlite.org/fileformat.html), H2's MVStore, bbolt and DuckDB."""
+_JOURNAL_SUFFIX = re.compile(r"(?:-wal|-shm|-journal|\.wal)\Z")
+_PAGE_BYTES = 512
+"""The size of each of these databases is a multiple of this."""
+_MAX_HEADERS = 16
+HEADER_BYTES = 20
 
 
 def _compile(rules: dict[str, str]) -> re.Pattern[str]:
@@ -83,10 +100,35 @@ def select_directories(files: Iterable[str]) -> tuple[str, ...]:
             siblings.setdefault(posixpath.dirname(each), set()).add(each)
         is_crowded = len(found) > MAX_DIRECTORIES
         for parent, children in siblings.items():
-            if is_crowded or (len(children) > _MAX_SIBLINGS and parent not in _SHARED_DIRECTORIES):
+            if is_crowded or (len(children) > _MAX_SIBLINGS and parent not in SHARED_DIRECTORIES):
                 found -= children
                 found.add(parent)
     return tuple(sorted(each for each in found if found.isdisjoint(list_ancestors(each))))[:MAX_DIRECTORIES]
+
+
+def classify_files(
+    sizes: Mapping[str, int | None], read_header: Callable[[str], bytes]
+) -> tuple[WrittenData, tuple[str, ...]]:
+    """Return the evident data among written files, and the directories of the other files.
+
+    Args:
+        sizes: The size in bytes, or None if it is unknown, of each path for which `is_data` holds.
+        read_header: Returns the first `HEADER_BYTES` of a file. It is called for a few files only.
+    """
+    paths = sorted((each for each in sizes if not _TOOL_DIRECTORY.search(each)), key=lambda p: (p.count("/"), p))
+    stored = {path: directory for path in paths if (directory := _find_data_directory(path))}
+    usable = [each for each in paths if _is_usable(each)]
+    paged = [each for each in usable if not (_DATABASE_NAME.search(each) or (sizes[each] or 0) % _PAGE_BYTES)]
+    paged.sort(key=lambda each: (each in stored, "." in posixpath.basename(each) and sizes[each] is None))
+    databases = [each for each in usable if _DATABASE_NAME.search(each)]
+    databases += [each for each in paged[:_MAX_HEADERS] if _DATABASE_HEADER.match(read_header(each))]
+    data = WrittenData(
+        databases=tuple(sorted(databases, key=stored.__contains__)[:MAX_DIRECTORIES]),
+        directories=tuple(sorted({*stored.values()})[:MAX_DIRECTORIES]),
+    )
+    located = tuple(data.locations)
+    others = (each for each in sizes if not is_covered(_JOURNAL_SUFFIX.sub("", each), located))
+    return data, select_directories(others)
 
 
 def list_ancestors(path: str) -> list[str]:
@@ -95,12 +137,26 @@ def list_ancestors(path: str) -> list[str]:
     return ["/".join(names[:end]) for end in range(2, len(names))]
 
 
+def _find_data_directory(path: str) -> str:
+    """Return the outermost directory above a file whose name stands for data, or "". Builds have `static/media`."""
+    is_built = False
+    for directory in filter(_is_usable, list_ancestors(path)):
+        name = posixpath.basename(directory)
+        if _UPLOAD_DIRECTORY.fullmatch(name) or (_DATA_DIRECTORY.fullmatch(name) and not is_built):
+            return directory
+        is_built = is_built or bool(_BUILD_DIRECTORY.fullmatch(name))
+    return ""
+
+
+def _is_usable(path: str) -> bool:
+    return path.isprintable() and "\ufffd" not in path and len(path) <= MAX_DIRECTORY_LENGTH
+
+
 def _select_directory(parent: str) -> str:
     """Cut a path such as `/app/uploads/2026/12` where its names begin to vary."""
     path = ""
     for name in parent.split("/")[1:]:
-        is_usable = name.isprintable() and "\ufffd" not in name and len(f"{path}/{name}") <= MAX_DIRECTORY_LENGTH
-        if not is_usable or (path and _GENERATED_NAME.fullmatch(name)):
+        if not _is_usable(f"{path}/{name}") or (path and _GENERATED_NAME.fullmatch(name)):
             break
         path += f"/{name}"
         if _DATA_DIRECTORY.fullmatch(name):

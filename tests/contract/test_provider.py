@@ -380,6 +380,7 @@ async def test_written_files_are_exported_from_a_kept_container(harness: Provide
         for each in /tmp/a logs/a a.pid store/a up/b.log; do echo noise > $each; done
         for n in $(seq 40); do echo $n > many/$n; done; rmdir none; rm /bin/ls
         mkdir many/.cache; echo linked > many/.cache/a; ln many/.cache/a many/z; echo odd > many/$(printf '\\377')
+        echo H:2,block:2 > many/state; truncate -s 4096 many/state
         echo data > up/a; ln -s /etc/passwd up/link; chmod 640 up/a; chown 7:8 up/a up"""
     spec = instance_spec(
         harness,
@@ -392,7 +393,8 @@ async def test_written_files_are_exported_from_a_kept_container(harness: Provide
     )
     files, kept = require_written_files(provider), build_kept_name("a" * 16)
     await provider.wait_ready(spec, "completed", await provider.deploy(spec))
-    assert (await files.scan_files(spec.name, FileQuery())).directories == ("/srv/many", "/srv/up")
+    scan = await files.scan_files(spec.name, FileQuery())
+    assert (scan.directories, scan.data.databases) == (("/srv/many", "/srv/up"), ("/srv/many/state",))
     for _ in range(2):
         await files.keep_container(spec.name, 1, "a" * 16)
     assert await provider.list_instances(harness.owner, harness.app) == []

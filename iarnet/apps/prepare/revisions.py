@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from iarnet.analysis.service.base import Analyzer
 from iarnet.analysis.service.cache import analyze_and_store, find_analysis
@@ -12,6 +12,7 @@ from iarnet.apps.environments.addresses import without_fixed_host_ports
 from iarnet.apps.environments.inherited_overrides import copy_inherited_secrets, merge_with_inherited
 from iarnet.apps.environments.promoted_revision import describe_promotion, keep_promoted_images, promote_images
 from iarnet.apps.environments.promotions import load_promoted_revision
+from iarnet.apps.prepare.carried_data import CarriedData
 from iarnet.apps.prepare.image_pins import ImagePinner, assign_build_nonces, list_recreated_components
 from iarnet.apps.prepare.keys import KeyResolver
 from iarnet.apps.prepare.volumes import VolumeResolver
@@ -80,7 +81,7 @@ class TargetRevision:
     `deferred_overrides` names the overrides that differ in this older revision and that the next deployment
     reapplies. `is_new` means that the revision is not stored yet, and `has_overrides` that the request's overrides
     belong to it. `generated_secrets` names the secrets that were created for it. `notes` describe its analysis
-    and its volumes.
+    and its volumes. `volume_overrides` add the volumes that planning has chosen.
     """
 
     revision: Revision
@@ -90,6 +91,7 @@ class TargetRevision:
     has_overrides: bool = False
     generated_secrets: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    volume_overrides: Mapping[str, str] = field(default_factory=dict)
 
 
 class RevisionResolver:
@@ -155,6 +157,19 @@ class RevisionResolver:
             target if target.is_new else replace(target, revision=await self._renumber(target.revision), is_new=True)
         )
 
+    async def add_volumes(self, target: TargetRevision, carried: CarriedData) -> TargetRevision:
+        """Return a target whose revision has the volumes for the data that the change keeps."""
+        target = await self.renumber_target(target)
+        old = target.revision
+        settings = old.settings.model_copy(update={"values": old.settings.values | carried.overrides})
+        components = tuple(carried.components.get(c.name, c) for c in old.components)
+        return replace(
+            target,
+            revision=old.model_copy(update={"components": components, "settings": settings}),
+            deferred_overrides=tuple(key for key in target.deferred_overrides if key not in carried.overrides),
+            volume_overrides=carried.overrides,
+        )
+
     async def discard_target(self, target: TargetRevision) -> None:
         """Delete the secrets that were generated for a refused request. No instance has used them."""
         for name in target.generated_secrets:
@@ -166,6 +181,8 @@ class RevisionResolver:
         """Store the revision and the overrides of an accepted request."""
         if target.has_overrides:
             await self._save_overrides(request)
+        if target.volume_overrides:
+            await self._save_overrides(ChangeRequest(app=request.app, settings=dict(target.volume_overrides)))
         if target.is_new:
             await self._store.revisions.save(target.revision)
             fault_injection.crash_if_fault_armed("revision.saved")

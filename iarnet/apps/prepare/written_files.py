@@ -1,25 +1,28 @@
 """The review of what the instances that a plan removes have written outside their volumes."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable
 from dataclasses import dataclass
 
-from iarnet.errors import ConfirmationRequired, IarnetError
+from iarnet.apps.prepare.carried_data import AUTOMATIC_CAUSES, CarriedData, scan_instance
+from iarnet.apps.prepare.snapshot import AppStateSnapshot
+from iarnet.errors import ConfirmationRequired
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
-from iarnet.models.instance import Instance
 from iarnet.models.plan import WARNING_PREFIX, Operation, Plan
 from iarnet.models.quantity import format_size
 from iarnet.models.retention import RetentionPolicy
-from iarnet.models.written_files import CONFIRMATION_FIELD, FileQuery, FileScan
-from iarnet.planning.written_files import assign_file_handling, describe_written_files, suggest_volume
+from iarnet.models.written_files import CONFIRMATION_FIELD, FileHandling, FileQuery, FileScan
+from iarnet.planning.written_files import (
+    ALL_DATA,
+    assign_file_handling,
+    describe_written_files,
+    may_carry_data,
+    suggest_volume,
+)
 from iarnet.providers.base import Providers
-from iarnet.providers.capabilities import get_written_files, require_written_files
+from iarnet.providers.capabilities import require_written_files
 from iarnet.store.base import Store
-
-_AUTOMATIC_CAUSES = ("heal", "recover", "migrate", "autoscale", "rollout")
-_SCAN_TIMEOUT_S = 20.0
 
 
 @dataclass(frozen=True)
@@ -31,7 +34,12 @@ class WrittenFileReviewer:
     policy: RetentionPolicy
 
     async def review(
-        self, prepare: PrepareChangeInput, plan: Plan, revision: Revision | None, actual: Sequence[Instance]
+        self,
+        prepare: PrepareChangeInput,
+        plan: Plan,
+        revision: Revision | None,
+        snapshot: AppStateSnapshot,
+        carried: CarriedData,
     ) -> Plan:
         """Return the plan with its handling of files. `revision` is None for a stop or a deletion.
 
@@ -39,7 +47,7 @@ class WrittenFileReviewer:
             ConfirmationRequired: A manual change removes an instance whose files exceed the limit.
             ProviderRefused: The files of a running instance are to be restored, but its provider cannot read them.
         """
-        request = prepare.request
+        request, actual = prepare.request, snapshot.actual
         removals = [op for op in plan.operations if op.kind == "remove"]
         for op in (op for op in removals if op.component in request.restore_files):
             require_written_files(self.providers.get(op.provider_id))
@@ -47,10 +55,13 @@ class WrittenFileReviewer:
         is_resource = bool(removals and await self.store.resources.find(plan.app))
         names = [c.name for c in revision.components] if revision else [each.component for each in actual]
         remaining = () if is_resource or prepare.kind == "delete" else names
-        plan = plan.model_copy(
-            update={"operations": assign_file_handling(plan.operations, request, actual, remaining)}
-        )
-        is_exempt = is_resource or request.keep_containers or request.cause in _AUTOMATIC_CAUSES
+        carry = carried.directories
+        if (stopped := snapshot.previous) and remaining and prepare.kind == "stop" and not prepare.compensation:
+            single = (c for c in stopped.components if names.count(c.name) == 1 and may_carry_data(stopped, c))
+            carry = dict.fromkeys((component.name for component in single), ALL_DATA)
+        operations = assign_file_handling(plan.operations, request, actual, remaining, carry)
+        plan = plan.model_copy(update={"operations": operations, "notes": (*plan.notes, *carried.notes)})
+        is_exempt = is_resource or request.keep_containers or request.cause in AUTOMATIC_CAUSES
         if prepare.dry_run:
             found = await self._scan_removals(plan, FileQuery())
             notes = (self._describe(plan.app, op, scan, is_exempt=is_exempt) for op, scan in found)
@@ -61,15 +72,16 @@ class WrittenFileReviewer:
         return plan
 
     async def _scan_removals(self, plan: Plan, query: FileQuery) -> list[tuple[Operation, FileScan]]:
-        async def scan(op: Operation) -> tuple[Operation, FileScan]:
-            # The removal scans again, and keeps the container if it must.
-            with suppress(IarnetError, TimeoutError):
-                if files := get_written_files(self.providers.get(op.provider_id)):
-                    return op, await asyncio.wait_for(files.scan_files(op.instance, query), _SCAN_TIMEOUT_S)
-            return op, FileScan()
+        """Return the removals that leave files behind, each with those files."""
 
-        removals = (op for op in plan.operations if op.kind == "remove")
-        scans = (scan(op) for op in removals if not (op.files and (op.files.discard or op.files.restore)))
+        async def scan(op: Operation, files: FileHandling) -> tuple[Operation, FileScan]:
+            found = await scan_instance(self.providers, op, query)
+            # After a stop, the data is only saved for a limited time.
+            remaining = found.list_remaining(() if files.carry == ALL_DATA else files.carry)
+            return op, found.model_copy(update={"directories": remaining})
+
+        removals = ((op, op.files or FileHandling()) for op in plan.operations if op.kind == "remove")
+        scans = (scan(op, files) for op, files in removals if not (files.discard or files.restore))
         return [(op, found) for op, found in await asyncio.gather(*scans) if found.directories]
 
     def _describe(self, app: str, op: Operation, scan: FileScan, *, is_exempt: bool) -> str:

@@ -279,7 +279,7 @@ class Agent:
         return {}
 
     def merge(self) -> dict[str, Any]:
-        """Add one directory of a container's tar archive to the first root, without replacing anything.
+        """Add one directory or database of a container's tar archive to the first root, replacing nothing.
 
         A message precedes the archive. It has the container's `mount` path of the root, the `directory`, and the
         name in the root for `conflicts`: the files that differ from existing ones.
@@ -294,7 +294,7 @@ class Agent:
             try:
                 Agent(self._channel, self._state, [staging])._unpack()
                 source, mount = staging + request["directory"], staging + request["mount"]
-                if os.path.realpath(source) != source or not os.path.isdir(source):
+                if os.path.realpath(source) != source or not os.path.exists(source):
                     return {}
                 if is_empty:
                     os.chown(root, os.stat(mount).st_uid, os.stat(mount).st_gid)
@@ -729,11 +729,13 @@ def encode_message(header: Entry) -> bytes:
 
 
 def _remove_siblings(path: str, top: str) -> None:
-    """Remove everything below `top` that is neither in `path` nor above it."""
+    """Remove everything below `top` that is neither in `path`, nor above it, nor its journal."""
+    journals = {os.path.basename(path) + suffix for suffix in ("-wal", "-shm", "-journal", ".wal")}
     while len(path) > len(top):
         path, kept = os.path.split(path)
-        for name in set(os.listdir(path)) - {kept}:
+        for name in set(os.listdir(path)) - {kept, *journals}:
             _remove(f"{path}/{name}")
+        journals = set()
 
 
 def _move_missing(source: str, target: str) -> bool:

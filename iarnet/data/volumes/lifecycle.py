@@ -80,12 +80,7 @@ class VolumeHelpers:
         try:
             await self._deploy(provider, helper)
         except ImageUnavailable as error:
-            raise ImageUnavailable(
-                f"Provider {helper.provider_id} cannot get {self._image}, which reads and writes volumes: "
-                f"{error.message}",
-                where=helper.provider_id,
-                hint=f"Load the image on the node's engine, or set volumes.helper_image to another. {error.hint}",
-            ) from error
+            raise self._explain_missing_image(helper.provider_id, error) from error
         except StaleEpoch as error:
             hint = "Try again when the change has ended."
             raise ProviderError(
@@ -93,6 +88,15 @@ class VolumeHelpers:
             ) from error
         fault_injection.crash_if_fault_armed("helper.started")
         return mounted
+
+    async def ensure_image(self, provider_id: str) -> None:
+        """Deliver the helpers' image to a provider in advance. Raises `ImageUnavailable`."""
+        provider = self._providers.get(provider_id)
+        try:
+            if image_store := get_image_store(provider):
+                await image_store.ensure_image(self._image, select_image_source(self._images, provider))
+        except ImageUnavailable as error:
+            raise self._explain_missing_image(provider_id, error) from error
 
     def attach(self, helper: VolumeHelper) -> MountedVolumes:
         """Return the volumes of a helper that an earlier step has started. Raises `ProviderRefused`."""
@@ -147,6 +151,13 @@ class VolumeHelpers:
         """Return the IDs of the reachable providers whose home is `node`."""
         states = await self._store.providers.list_states()
         return {state.info.id for state in states if state.status == "active" and state.info.home in (node, "")}
+
+    def _explain_missing_image(self, provider_id: str, error: ImageUnavailable) -> ImageUnavailable:
+        return ImageUnavailable(
+            f"Provider {provider_id} cannot get {self._image}, which reads and writes volumes: {error.message}",
+            where=provider_id,
+            hint=f"Load the image on the node's engine, or set volumes.helper_image to another. {error.hint}",
+        )
 
     async def _deploy(self, provider: Provider, helper: VolumeHelper) -> None:
         if image_store := get_image_store(provider):

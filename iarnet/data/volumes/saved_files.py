@@ -1,7 +1,7 @@
 """Saving, restoring and deleting the files that instances have written outside their volumes (decision 0263)."""
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -26,7 +26,7 @@ from iarnet.models.written_files import (
     derive_saved_files_id,
     is_within,
 )
-from iarnet.planning.written_files import describe_saved_files, find_volume
+from iarnet.planning.written_files import ALL_DATA, describe_pending_data, describe_saved_files, find_volume
 from iarnet.providers.base import Providers, WrittenFiles
 from iarnet.providers.capabilities import get_written_files, require_written_files
 from iarnet.providers.file_archive import CHUNK_BYTES, open_spool
@@ -71,7 +71,9 @@ class FileSaver:
             return SaveResult()
         if not (scan.directories or scan.problem):
             return SaveResult(scan.was_killed)
+        carried = scan.select_data(handling.carry)
         saved = self._build_record(instance, scan, deployment_id)
+        saved = saved.model_copy(update={"carried": carried, "pending": tuple(carried)})
         if problem := scan.problem or await self._archive(files, saved, handling.restore):
             saved = saved.model_copy(update={"storage": "container"})
             await self.store.saved_files.put(saved)
@@ -80,11 +82,23 @@ class FileSaver:
             except NotFound:
                 await self.store.saved_files.delete(saved.id)
                 return SaveResult(scan.was_killed)
-        await self._add_event(saved, describe_saved_files(saved, is_final=handling.is_final, problem=problem))
-        left = tuple(each for each in saved.directories if not is_covered(each, handling.restore))
+        left = tuple(each for each in scan.list_remaining(handling.carry) if not is_covered(each, handling.restore))
         shown = saved.model_copy(update={"directories": left})
-        note = describe_saved_files(shown, is_final=handling.is_final, problem=problem)
-        return SaveResult(scan.was_killed, bool(problem), note if left or scan.problem else "")
+        note = (
+            describe_saved_files(shown, is_final=handling.is_final, problem=problem) if left or scan.problem else ""
+        )
+        if carried:
+            event = " ".join(filter(None, (note, describe_pending_data(saved))))
+            note = event if handling.carry == ALL_DATA else note
+        else:
+            event = describe_saved_files(saved, is_final=handling.is_final, problem=problem)
+        await self._add_event(saved, event)
+        return SaveResult(scan.was_killed, bool(problem), note)
+
+    async def prepare(self, provider_id: str, handling: FileHandling | None) -> None:
+        """Get the image that copies data into volumes, while the instance still serves. Raises `ImageUnavailable`."""
+        if handling and (handling.restore or handling.carry not in ((), ALL_DATA)):
+            await self.helpers.ensure_image(provider_id)
 
     @asynccontextmanager
     async def guard_adoption(self, provider_id: str, spec: InstanceSpec, deployment_id: str) -> AsyncIterator[None]:
@@ -105,7 +119,7 @@ class FileSaver:
                 await self._add_event(saved, describe_saved_files(saved, is_final=False))
 
     async def restore(
-        self, spec: InstanceSpec, provider_id: str, directories: Sequence[str], *, workflow_id: str, run_id: str
+        self, spec: InstanceSpec, provider_id: str, handling: FileHandling, *, workflow_id: str, run_id: str
     ) -> list[str]:
         """Copy a component's saved files into the volumes of its next instance, and return warnings. Idempotent.
 
@@ -118,7 +132,14 @@ class FileSaver:
         if await self.providers.get(provider_id).inspect(spec.name):
             return []  # an earlier attempt has got further, and the instance uses the volume
         notes: list[str] = []
-        for directory in directories:
+        pending = (
+            path
+            for each in await self._list_records(spec)
+            for path in each.pending
+            if is_covered(each.carried[path], handling.carry)
+        )
+        for directory in dict.fromkeys((*handling.restore, *pending)):
+            is_requested = directory in handling.restore
             volume = find_volume(spec.volumes, directory)
             if volume is None or volume.read_only or volume.seed == "file":
                 message = f"{directory} is not in a writable volume of {spec.component}."
@@ -133,14 +154,23 @@ class FileSaver:
                 purpose=f"files of {spec.component}",
                 writable=True,
             )
-            records = await self.store.saved_files.list(spec.app)
-            if sources := [each for each in records if each.component == spec.component and _has(each, directory)]:
+            records = await self._list_records(spec)
+            sources = [
+                each for each in records if (_has(each, directory) if is_requested else directory in each.pending)
+            ]
+            if sources:
                 async with self.helpers.open(helper) as mounted:
                     await self.store.volumes.record([VolumeRecord(app=spec.app, key=key, provider_id=provider_id)])
-                    notes += [await self._merge(mounted, each, directory) for each in sources]
-            else:
+                    notes += [
+                        await self._merge(mounted, each, directory, is_requested=is_requested) for each in sources
+                    ]
+            elif is_requested:
                 notes.append(f"{spec.component} has no written or saved files in {directory}.")
         return [WARNING_PREFIX + note for note in notes if note]
+
+    async def _list_records(self, spec: InstanceSpec) -> list[SavedFiles]:
+        records = await self.store.saved_files.list(spec.app)
+        return [each for each in records if each.component == spec.component and each.is_available]
 
     async def _start_or_keep(self, stopped: Instance, spec: InstanceSpec, deployment_id: str) -> None:
         """Leave the provider no container to replace, because its files have no other copy."""
@@ -152,14 +182,16 @@ class FileSaver:
                 return
         await self.save(stopped, spec.epoch, deployment_id=deployment_id)
 
-    async def _merge(self, mounted: MountedVolumes, saved: SavedFiles, directory: str) -> str:
+    async def _merge(self, mounted: MountedVolumes, saved: SavedFiles, directory: str, *, is_requested: bool) -> str:
+        include = (directory,) if is_requested else ()
         try:
-            async with aclosing(read_saved_files(self.store, self.providers, saved, (directory,))) as chunks:
+            async with aclosing(read_saved_files(self.store, self.providers, saved, include)) as chunks:
                 conflicts = await mounted.merge_archive(directory, chunks, source=saved.id)
         except NotFound:
             return f"The saved files of {saved.instance} no longer exist."
         restored = tuple(each for each in saved.directories if each in saved.restored or is_within(each, directory))
-        await self.store.saved_files.update(saved.model_copy(update={"restored": restored}))
+        pending = tuple(each for each in saved.pending if not is_within(each, directory))
+        await self.store.saved_files.update(saved.model_copy(update={"restored": restored, "pending": pending}))
         return conflicts and f"Some files of {saved.instance} differ from newer ones. They are in {conflicts}."
 
     def _build_record(self, instance: Instance, scan: FileScan, deployment_id: str) -> SavedFiles:
@@ -245,8 +277,7 @@ async def _scan(files: WrittenFiles, name: str, query: FileQuery) -> FileScan:
 
 def _has(saved: SavedFiles, directory: str) -> bool:
     overlaps = any(is_within(each, directory) for each in saved.directories)
-    may_have = overlaps or not saved.directories or is_covered(directory, saved.directories)
-    return may_have and saved.is_available
+    return overlaps or not saved.directories or is_covered(directory, saved.directories)
 
 
 async def _read_spool(spool: IO[bytes]) -> AsyncIterator[bytes]:

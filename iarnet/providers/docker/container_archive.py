@@ -7,7 +7,7 @@ import json
 import tarfile
 import tempfile
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import IO, Any
 
 import docker
@@ -90,6 +90,13 @@ class ContainerArchive:
             member = archive.next()
             content = archive.extractfile(member) if member and member.isreg() else None
             return content.read(limit) if content else None
+
+    def read_start(self, path: str, size: int) -> bytes:
+        """Return the first bytes of a regular file without downloading the rest, or none for anything else."""
+        with suppress(docker.errors.NotFound, tarfile.TarError), self.stream(path) as archive:
+            if (member := archive.next()) and member.isreg() and (content := archive.extractfile(member)):
+                return content.read(size)
+        return b""
 
     def upload(self, directory: str, entries: Iterable[ArchiveEntry]) -> None:
         """Extract the entries into `directory`. Each replaces what has its name, but directories are merged."""

@@ -8,6 +8,7 @@ import tarfile
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import docker
@@ -18,7 +19,15 @@ from iarnet.providers.docker.container_archive import ContainerArchive
 from iarnet.providers.docker.container_spec import FILES_LABEL
 from iarnet.providers.docker_engine.raw_requests import send_engine_request
 from iarnet.providers.file_archive import CHUNK_BYTES, END_OF_ARCHIVE
-from iarnet.providers.written_paths import is_covered, is_data, is_ignored, list_ancestors, select_directories
+from iarnet.providers.written_paths import (
+    HEADER_BYTES,
+    classify_files,
+    is_covered,
+    is_data,
+    is_ignored,
+    list_ancestors,
+    select_directories,
+)
 
 _DELETED = 2
 # The engine mounts the container for each request about a path, which takes 10 to 50 ms.
@@ -59,7 +68,10 @@ def scan_container(client: docker.APIClient, id: str, query: FileQuery, *, is_lo
     directories = select_directories([*data, *requested])
     selected = {path: size for path, size in sizes.items() if path in data or is_covered(path, directories)}
     size_bytes = max(layer_bytes, 0) if None in selected.values() else sum(filter(None, selected.values()))
-    return WrittenPaths(FileScan(directories=directories, size_bytes=size_bytes), selected.keys(), mounts)
+    read_header = partial(ContainerArchive(client, id).read_start, size=HEADER_BYTES)
+    evident, others = classify_files({path: sizes[path] for path in data if is_data(path)}, read_header)
+    scan = FileScan(directories=directories, data=evident, other_directories=others, size_bytes=size_bytes)
+    return WrittenPaths(scan, selected.keys(), mounts)
 
 
 class LayerExport:

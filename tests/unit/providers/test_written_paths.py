@@ -2,7 +2,7 @@
 
 import pytest
 
-from iarnet.providers.written_paths import is_data, is_ignored, select_directories
+from iarnet.providers.written_paths import classify_files, is_data, is_ignored, select_directories
 
 
 @pytest.mark.parametrize(
@@ -51,3 +51,24 @@ def test_write_ahead_log_is_saved_with_its_database() -> None:
 )
 def test_proposes_directories_that_hold_later_files(files: list[str], directories: tuple[str, ...]) -> None:
     assert select_directories(files) == directories
+
+
+@pytest.mark.parametrize(
+    ("path", "header", "locations"),
+    [
+        ("/app/wblog.db", b"", {"/app/wblog.db": "/app"}),
+        ("/app/db/shop.mv.db", b"", {"/app/db/shop.mv.db": "/app/db"}),
+        ("/app/state", b"SQLite format 3\0", {"/app/state": "/app"}),
+        ("/app/state", bytes(16) + (0xED0CDAED).to_bytes(4, "little"), {"/app/state": "/app"}),
+        ("/app/data/main.sqlite", b"", {"/app/data": "/app/data"}),
+        ("/app/dist/user_uploads/2026/a.png", b"", {"/app/dist/user_uploads": "/app/dist/user_uploads"}),
+        ("/app/state", b"text", {}),
+        ("/app/build/static/media/logo.png", b"", {}),
+        ("/root/.pki/nssdb/cert9.db", b"", {}),
+        ("/main.db", b"", {}),
+        ("/var/lib/main.db", b"", {}),
+    ],
+)
+def test_databases_and_uploads_are_evident_data(path: str, header: bytes, locations: dict[str, str]) -> None:
+    data, others = classify_files({path: 4096, f"{path}-wal": 100}, lambda _: header)
+    assert (data.locations, bool(others)) == (locations, not locations)
