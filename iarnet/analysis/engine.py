@@ -53,6 +53,7 @@ from iarnet.analysis.passes.release_phase import add_release_phases
 from iarnet.analysis.passes.sample_configs import copy_sample_configs
 from iarnet.analysis.passes.setup_env_warnings import warn_about_admin_and_url_env
 from iarnet.analysis.passes.spring_cloud import configure_spring_cloud_clients
+from iarnet.analysis.passes.spring_data_loss import warn_about_discarded_data
 from iarnet.analysis.passes.sql_init_scripts import add_sql_init_scripts
 from iarnet.analysis.passes.sqlite_volumes import persist_sqlite_files
 from iarnet.analysis.passes.token_setting_defaults import set_auth_token_defaults
@@ -126,6 +127,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     warn_about_other_entry_points,
     warn_about_missing_php_includes,
     warn_about_admin_and_url_env,  # Reports only variables that no earlier pass has set.
+    warn_about_discarded_data,
     configure_spring_cloud_clients,
     publish_browser_api_ports,  # Marks the ports that apply_component_defaults publishes.
     add_platform_schedules,  # After every pass that adds a volume or a port, which it may remove.

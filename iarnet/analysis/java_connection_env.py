@@ -8,11 +8,12 @@ https://quarkus.io/guides/datasource and https://micronaut-projects.github.io/mi
 import re
 from collections.abc import Iterator
 from posixpath import basename
+from typing import NamedTuple
 
 from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import FieldEvidence, RepoFiles
-from iarnet.analysis.ecosystems.manifests import find_line_number, find_regex_matches, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, find_regex_matches, join_path, line_number_at
 from iarnet.analysis.service_catalog import BackingService
 
 _CREDENTIAL_PARTS = {"USERNAME": "user", "PASSWORD": "password"}
@@ -158,6 +159,50 @@ def find_java_signing_keys(files: RepoFiles, draft: ComponentDraft) -> Iterator[
 
 
 _JWT_KEY = re.compile(r"(?!\w*(?:CLIENT|OAUTH|SUPABASE))\w*JWT\w*(?:SECRET(?:_?KEY)?|SIGNING_?KEY)|(?:APP_)?JWT_KEY")
+
+
+class SpringSetting(NamedTuple):
+    """The value of a property, and its place unless a variable sets it."""
+
+    value: str
+    file: str | None = None
+    line: int | None = None
+
+
+def read_spring_settings(files: RepoFiles, draft: ComponentDraft) -> dict[str, SpringSetting]:
+    """Return the data source properties in effect with the active profiles, by the variables that override them."""
+    settings: dict[str, SpringSetting] = {}
+    variables = {name: SpringSetting(draft.env_value(name) or "") for name in draft.env if draft.has_env(name)}
+
+    def list_profiles() -> list[str]:
+        active = (settings | variables).get("SPRING_PROFILES_ACTIVE", SpringSetting("default"))
+        return re.findall(r"[\w-]+", active.value)[:9]
+
+    def read(stem: str) -> None:
+        for suffix in ("yaml", "yml", "properties"):
+            path = join_path(draft.root or ".", f"src/main/resources/{stem}.{suffix}")
+            text, line = (files.text(path) or "")[:200_000], 0
+            for document in re.split(r"(?m)^#?---", text)[:20]:
+                entries = dict(_config_entries(document, "_"))
+                profile = entries.get("SPRING_CONFIG_ACTIVATE_ON_PROFILE") or entries.get("SPRING_PROFILES", "")
+                for name, entry in entries.items() if profile.strip("\"' ") in ("", *list_profiles()) else ():
+                    value = entry.partition(" #")[0].strip().strip("\"'")
+                    if placeholder := re.fullmatch(r"\$\{([\w.]+):(.*)\}", value):
+                        value = variables.get(placeholder[1], SpringSetting(placeholder[2])).value
+                    if _DATA_SETTING.search(name):
+                        found = re.search(rf"(?m)^[^#\n]{{0,300}}[:=][ \t]{{0,80}}{re.escape(entry)}$", document)
+                        settings[name] = SpringSetting(
+                            value, path, line + line_number_at(document, found.start() if found else 0)
+                        )
+                line += document.count("\n")
+
+    read("application")
+    for profile in list_profiles():
+        read(f"application-{profile}")
+    return settings | variables
+
+
+_DATA_SETTING = re.compile(r"^SPRING_(?:PROFILES_ACTIVE|DATASOURCE_\w{0,40}URL|JPA_HIBERNATE_DDL_AUTO)$")
 
 
 def _config_entries(text: str, dash_replacement: str) -> Iterator[tuple[str, str]]:
