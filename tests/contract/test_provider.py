@@ -409,7 +409,7 @@ async def test_written_files_are_exported_from_a_kept_container(harness: Provide
 
     with tarfile.open(fileobj=io.BytesIO(b"".join([chunk async for chunk in files.export_files(kept)]))) as archive:
         found = {each.name.removeprefix("srv/"): each for each in archive}
-    many = {f"many/{name}" for name in (*range(1, 41), "z", "\udcff")}
+    many = {f"many/{name}" for name in (*range(1, 41), "state", "z", "\udcff")}
     assert found.keys() == {"srv", "many", *many, "up", "up/a", "up/b.log", "up/empty", "up/link"}
     assert (found["up"].uid, found["up/a"].gid, found["up/a"].mode, found["up/a"].size) == (7, 8, 0o640, 5)
     assert (found["up/link"].linkname, found["many/z"].size) == ("/etc/passwd", 7)
