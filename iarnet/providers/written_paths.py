@@ -56,6 +56,7 @@ _TOOL_DIRECTORY = re.compile(r"/\.(?!data/|local/)[^/]*/")
 _DATABASE_NAME = re.compile(r"(?i)\.(?:db3?|s3db|sqlite3?|b?bolt|boltdb|duckdb|litedb|mdb|nedb|realm)\Z")
 _DATABASE_HEADER = re.compile(rb"SQLite format 3\x00|H:2,|.{16}\xed\xda\x0c\xed|.{8}DUCK", re.DOTALL)
 """The magic numbers of SQLite (https://www.sqlite.org/fileformat.html), H2's MVStore, bbolt and DuckDB."""
+_SOURCE_NAME = re.compile(r"\.(?:[cm]?js|jsx|tsx?|vue|css|html|pyc?|php|rb|sh|jar|class)\Z")
 _JOURNAL_SUFFIX = re.compile(r"(?:-wal|-shm|-journal|\.wal)\Z")
 _PAGE_BYTES = 512
 """The size of each of these databases is a multiple of this."""
@@ -84,6 +85,11 @@ def is_data(path: str, include: Collection[str] = ()) -> bool:
     # Entrypoints rewrite files such as /etc/passwd, whereas a program's state has a directory of its own.
     is_noise = _NEVER.search(path) or _RARELY.search(path) or posixpath.dirname(path) == "/etc"
     return not is_noise or any(is_within(path, each) for each in include)
+
+
+def is_source(path: str) -> bool:
+    """Return whether a file is evidently code, and not an upload."""
+    return bool(_SOURCE_NAME.search(path)) and not _find_data_directory(path)
 
 
 def is_covered(path: str, directories: Collection[str]) -> bool:

@@ -39,10 +39,12 @@ from iarnet.providers.docker.file_merge import (
     select_subtrees,
 )
 from iarnet.providers.docker.names import manifest_volume_name, seeding_container_name
+from iarnet.providers.written_paths import is_source
 
 _VOLUME = f"{INTERNAL_DIRECTORY}/volume"
 _STATE = f"{INTERNAL_DIRECTORY}/state"
 _MANIFEST = "manifest.json"
+_REPLACED = ".iarnet-conflicts-code"
 _MAX_DOWNLOADS = 16
 _PATHS_PER_COMMAND = 2000
 _COMMAND_TIMEOUT_S = 120
@@ -169,6 +171,10 @@ class _VolumeSeeder:
             changed = find_changed_paths(manifest, self._exclude_other_mounts(before.paths), incoming)
             current = _read_versions(files, changed)
             merge = merge_files(manifest, changed, incoming, current)
+            if replaced := self._set_aside_code(files, merge.conflicts, current):
+                delivered = manifest.versions | {path: (current[path],) for path in replaced}
+                manifest = manifest.model_copy(update={"versions": delivered})
+                merge = merge_files(manifest, changed, incoming, current)
             if merge.writes or merge.deletions:
                 # After a crash, either version of a path counts as delivered and not as the program's.
                 either = {p: (*manifest.versions.get(p, (ABSENT,)), incoming[p]) for p in merge.writes}
@@ -184,12 +190,38 @@ class _VolumeSeeder:
         source = SeedSource(image="" if unsettled else origin, paths=tuple(sorted({*incoming, *unsettled})))
         _write_manifest(files, versions, manifest.sources | {component: source})
         notes = [self._describe_conflicts(merge.conflicts)] if merge.conflicts else []
+        if replaced:
+            notes.append(
+                f"{self._spec.component}: the repository's code replaces the program's changes to "
+                f"{self._format_paths(replaced)}. A copy is in {posixpath.join(self._volume.path, _REPLACED)}."
+            )
         if undeleted:
             notes.append(
                 f"{self._spec.component}: {self._format_paths(undeleted)} was deleted from the repository but "
                 "remains, because `rm` failed in the image. Add `rm` to the image, or make the mount read-only."
             )
         return SeedResult(tuple(notes))
+
+    def _set_aside_code(
+        self, files: ContainerArchive, conflicts: Sequence[str], current: dict[str, str]
+    ) -> list[str]:
+        """Copy the conflicting source files of a data volume, and return them, so that the commit can replace them.
+
+        Otherwise a file that an entrypoint edits would stay at an old commit, only because a database is next to it.
+        """
+        paths = [
+            path
+            for path in (() if self._volume.concurrent else conflicts)
+            if is_source(posixpath.join(self._volume.path, path))
+            and not current.get(path, DIRECTORY).startswith(DIRECTORY)
+        ]
+        directory = tarfile.TarInfo(_REPLACED)
+        directory.type, directory.mode = tarfile.DIRTYPE, 0o700
+        for path in paths:
+            with files.download(f"{_VOLUME}/{path}") as stored:
+                name = f"{_REPLACED}/{current[path][:12]}/{path}"
+                files.upload(_VOLUME, [(directory, None), *(copy_entry(stored, each, name) for each in stored)])
+        return paths
 
     def _exclude_other_mounts(self, paths: Sequence[str]) -> list[str]:
         """Drop the paths that other mounts cover. Deleting a mount point would detach it from running instances."""

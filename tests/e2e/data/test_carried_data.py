@@ -25,7 +25,7 @@ from version import VERSION
 database = sqlite3.connect("notes", isolation_level=None)
 database.executescript("PRAGMA journal_mode=WAL; CREATE TABLE IF NOT EXISTS notes (text)")
 Path("server.log").write_text(VERSION)
-Path("theme.css").write_text(Path("theme.css").read_text())  # as `chown -R` does, this copies it into the layer
+Path("theme.css").write_text(Path("theme.css").read_text().replace("$", ""))  # as an entrypoint fills in a template
 pictures = Path("public") / "uploads"
 
 
@@ -64,7 +64,7 @@ FILES = {
     "Dockerfile": f'FROM {HELPER_IMAGE}\nWORKDIR /app\nCOPY . .\nEXPOSE 8000\nCMD ["python", "server.py"]\n',
     "server.py": SERVER,
     "version.py": 'VERSION = "1"\n',
-    "theme.css": "red",
+    "theme.css": "$red",
     "old.txt": "x",
 }
 
@@ -86,15 +86,15 @@ def test_data_next_to_the_code_survives_commits_and_a_rollback(node: NodeProcess
     app, source = f"notes-{node.name}", repository(repositories / "notes", **FILES)
     node.ok("deploy", source.url, "--name", app)
     post(node, app, "a")
-    source.write("version.py", 'VERSION = "two"\n').write("theme.css", "blue").commit()
+    source.write("version.py", 'VERSION = "two"\n').write("theme.css", "$blue").commit()
     note = "keeps its data in /app/notes, /app/public/uploads, which moves into a volume at /app"
     assert note in node.ok("plan", app).out
     assert note in node.ok("deploy", app).out
     assert post(node, app, "b") == (["two", "blue", True], ["a", "last", "b"])
 
     (source.path / "old.txt").unlink()
-    source.write("version.py", 'VERSION = "three"\n').write("theme.css", "green").commit()
-    assert "its data" not in node.ok("deploy", app).out
+    source.write("version.py", 'VERSION = "three"\n').write("theme.css", "$green").commit()
+    assert "replaces the program's changes to /app/theme.css" in node.ok("deploy", app).out
     assert post(node, app, "c") == (["three", "green", False], ["a", "last", "b", "c"])
     node.ok("rollback", app, "--revision", "r1")
     assert post(node, app, "d") == (["1", "red", True], ["a", "last", "b", "c", "d"])
