@@ -380,7 +380,7 @@ async def test_written_files_are_exported_from_a_kept_container(harness: Provide
         for each in /tmp/a logs/a a.pid store/a up/b.log; do echo noise > $each; done
         for n in $(seq 40); do echo $n > many/$n; done; rmdir none; rm /bin/ls
         mkdir many/.cache; echo linked > many/.cache/a; ln many/.cache/a many/z; echo odd > many/$(printf '\\377')
-        echo H:2,block:2 > many/state; truncate -s 4096 many/state
+        echo H:2,block:2 > many/0; truncate -s 4096 many/0
         echo data > up/a; ln -s /etc/passwd up/link; chmod 640 up/a; chown 7:8 up/a up"""
     spec = instance_spec(
         harness,
@@ -394,7 +394,7 @@ async def test_written_files_are_exported_from_a_kept_container(harness: Provide
     files, kept = require_written_files(provider), build_kept_name("a" * 16)
     await provider.wait_ready(spec, "completed", await provider.deploy(spec))
     scan = await files.scan_files(spec.name, FileQuery())
-    assert (scan.directories, scan.data.databases) == (("/srv/many", "/srv/up"), ("/srv/many/state",))
+    assert (scan.directories, scan.data.databases) == (("/srv/many", "/srv/up"), ("/srv/many/0",))
     for _ in range(2):
         await files.keep_container(spec.name, 1, "a" * 16)
     assert await provider.list_instances(harness.owner, harness.app) == []
@@ -409,7 +409,7 @@ async def test_written_files_are_exported_from_a_kept_container(harness: Provide
 
     with tarfile.open(fileobj=io.BytesIO(b"".join([chunk async for chunk in files.export_files(kept)]))) as archive:
         found = {each.name.removeprefix("srv/"): each for each in archive}
-    many = {f"many/{name}" for name in (*range(1, 41), "state", "z", "\udcff")}
+    many = {f"many/{name}" for name in (*range(41), "z", "\udcff")}
     assert found.keys() == {"srv", "many", *many, "up", "up/a", "up/b.log", "up/empty", "up/link"}
     assert (found["up"].uid, found["up/a"].gid, found["up/a"].mode, found["up/a"].size) == (7, 8, 0o640, 5)
     assert (found["up/link"].linkname, found["many/z"].size) == ("/etc/passwd", 7)
