@@ -1383,6 +1383,7 @@ class FileHandling(TypedDict):
     is_final: NotRequired[bool]
     may_recreate: NotRequired[bool]
     restore: NotRequired[list[str]]
+    carry: NotRequired[list[str]]
 
 
 @final
@@ -3024,6 +3025,8 @@ class SavedFiles(TypedDict):
     storage: Literal['archive', 'container', 'incomplete']
     directories: list[str]
     restored: NotRequired[list[str]]
+    carried: NotRequired[dict[str, str]]
+    pending: NotRequired[list[str]]
     size_bytes: int
     saved_at: str
     expires_at: str

@@ -13260,6 +13260,7 @@ export interface components {
          *         is_final: No component remains to which a user could add a volume.
          *         may_recreate: A stopped instance is adopted, and the provider replaces it if it cannot start.
          *         restore: The directories whose files this change copies into volumes.
+         *         carry: The directories whose data, and no other file, goes into the volumes of the component's next instance.
          */
         FileHandling: {
             /**
@@ -13282,6 +13283,11 @@ export interface components {
              * @default []
              */
             restore: string[];
+            /**
+             * Carry
+             * @default []
+             */
+            carry: string[];
         };
         /**
          * FileListing
@@ -20339,6 +20345,8 @@ export interface components {
          *
          *     They are in an `archive` in the store, or still in the stopped `container`. An archive is `incomplete` while it is
          *     written. `directories` is empty if they are unknown, and `restored` lists those that were copied into a volume.
+         *     `carried` maps the paths that the component's next instance gets without a request to the directory that needs a
+         *     volume, and `pending` lists those that are not copied yet.
          */
         SavedFiles: {
             /**
@@ -20384,6 +20392,18 @@ export interface components {
              * @default []
              */
             restored: string[];
+            /**
+             * Carried
+             * @default {}
+             */
+            carried: {
+                [key: string]: string;
+            };
+            /**
+             * Pending
+             * @default []
+             */
+            pending: string[];
             /** Size Bytes */
             size_bytes: number;
             /**
