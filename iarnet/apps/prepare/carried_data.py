@@ -24,7 +24,7 @@ _SCAN_TIMEOUT_S = 20.0
 
 @dataclass
 class CarriedData:
-    """What a plan needs in order to keep data.
+    """The volumes and copies with which a plan keeps written data.
 
     Attributes:
         components: The components whose volumes differ from those in the requested revision.
