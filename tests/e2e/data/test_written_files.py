@@ -72,7 +72,7 @@ def test_uploads_survive_a_deployment(node: NodeProcess, repositories: Path) -> 
     def upload(name: str) -> Any:
         return httpx.post(node.address(app), files={"scan": (name, b"scan")}, trust_env=False, timeout=30).json()
 
-    node.ok("deploy", source.url, "--name", app, "--set", "web.auto_volumes=false")
+    node.ok("deploy", source.url, "--name", app, "--set", "api.auto_volumes=false")
     assert "outside its volumes" not in node.ok("apps", "restart", app).out
     upload("first")
     source.write("README", "x").commit()
