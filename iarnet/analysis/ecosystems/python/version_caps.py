@@ -76,7 +76,7 @@ def version_caps_from_usage(texts: Sequence[str], lines: Iterable[str]) -> tuple
         if not requirement.specifier and not requirement.url
     }
     if all(requirement.name.lower() != "bcrypt" for requirement in requirements):
-        unpinned.add("bcrypt")  # an extra of Passlib
+        unpinned.add(canonicalize_name("bcrypt"))  # an extra of Passlib
     caps = [
         cap
         for pattern, cap in _REMOVED_APIS
