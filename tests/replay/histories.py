@@ -20,7 +20,7 @@ from workflows.registry import WORKFLOWS
 
 HISTORY_DIR = Path(__file__).parent / "histories"
 # Host paths, as opposed to paths inside a container and placeholders.
-HOST_PATHS = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/")
+HOST_PATHS = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/(?!postgresql/tls)")
 
 
 def load_history(path: Path) -> WorkflowHistory:
