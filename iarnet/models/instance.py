@@ -195,7 +195,7 @@ class Instance(Value):
     device_problem: str = Field(default="", max_length=2 * MAX_PROBLEM_LENGTH)
     exit_code: int | None = None
     oom_killed: bool = False
-    memory_limit_bytes: int = Field(default=0, ge=0, le=2**63, exclude_if=lambda size: not size)
+    memory_limit_bytes: int = Field(default=0, ge=0, le=2**63)
     exceeded_disk_limit: bool = False
     storage_stop: str = Field(default="", max_length=200)
     is_restarting: bool = False
@@ -204,7 +204,7 @@ class Instance(Value):
     finished_at: Timestamp | None = None
     message: str = ""
     notes: tuple[str, ...] = ()
-    problems: tuple[Problem, ...] = Field(default=(), exclude_if=lambda problems: not problems)
+    problems: tuple[Problem, ...] = ()
 
     @property
     def image_volumes(self) -> tuple[str, ...]:
