@@ -17,6 +17,7 @@ _COMMANDS = {
     "node": rf"node {_SETUP_FILE}\.[cm]?js",
     "php": r"php artisan db:seed",
 }
+_PROMPT = r"[ \t]{0,12}(?:\([\w.-]{1,40}\) ?)?(?:[\w@:~/.\\-]{0,60}[$>%] {0,4})?"
 _DESTRUCTIVE = re.compile(r"drop|reset|clear|delete|destroy|flush|downgrade|rollback|test|lint")
 
 
@@ -46,7 +47,7 @@ def _read_documented(files: RepoFiles, root: str, ecosystem: str) -> Iterator[st
     for directory in dict.fromkeys((root, ".")):
         name = min((n for n in list_file_names(files, directory) if n.lower().startswith("readme")), default="")
         text = (files.text(join_path(directory, name)) or "")[:100_000] if name else ""
-        found = re.findall(rf"(?m)(?:^[ \t$>]{{0,12}}|`){command} {{0,40}}(?:`|#|\r?$)", text)
+        found = re.findall(rf"(?m)(?:^{_PROMPT}|`){command} {{0,40}}(?:`|#|\r?$)", text)
         yield from (each for each in found if not _DESTRUCTIVE.search(each))
 
 

@@ -89,7 +89,7 @@ class Capacity(Value):
     machines: tuple[MachineCapacity, ...] = ()
     unknown: tuple[ResourceKind, ...] = ()
     devices: Devices = ()
-    counts_memory_limits: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
+    counts_memory_limits: bool = False
 
     def release_machines(self, components: Collection[str]) -> "Capacity":
         """Return the capacity with the requests of components, given as `{app}/{component}`, taken off `machines`."""

@@ -233,8 +233,10 @@ def suggest_schema_setting(revision: Revision, component: Component) -> str:
         return documented
     migration = format_command(release.migration)
     # Django creates the tables of an application without migration files only on request.
-    is_django = migration.endswith("manage.py migrate --noinput")
-    return f"{key}={shlex.quote(f'{migration} --run-syncdb') if is_django else 'COMMAND'}"
+    if migration.endswith("manage.py migrate --noinput"):
+        return f"{key}={shlex.quote(f'{migration} --run-syncdb')}"
+    # The command that the user chooses may drop tables first, so it must not run with each revision.
+    return f"{component.name}.setup_command=COMMAND"
 
 
 def describe_step(step: ReleaseStep) -> str:

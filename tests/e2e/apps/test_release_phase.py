@@ -139,7 +139,7 @@ def test_failure_offers_the_documented_setup_command(running: NodeProcess, repos
         repositories / "samples",
         requirements_DOT_txt="flask\n",
         app_DOT_py=_FLASK,
-        README_DOT_md="```sh\npip install -r requirements.txt\nflask prepare\nflask run\n```\n",
+        README_DOT_md="```sh\npip install -r requirements.txt\n(env) $ flask prepare\nflask run\n```\n",
     )
     failed = running.cli("deploy", source.url, "--name", "samples")
     assert failed.code != 0

@@ -120,13 +120,17 @@ def test_external_database_needs_consent(setting: str, kinds: list[str]) -> None
 
 @pytest.mark.parametrize(
     ("values", "setting"),
-    [({}, "COMMAND"), ({"release_command": "none"}, "auto"), ({"env__DB_HOST": "db.example.org"}, "auto")],
+    [
+        ({}, "setup_command=COMMAND"),
+        ({"release_command": "none"}, "release_command=auto"),
+        ({"env__DB_HOST": "db.example.org"}, "release_command=auto"),
+    ],
 )
 def test_remedy_for_a_missing_table_does_not_repeat_what_has_run(values: dict[str, str], setting: str) -> None:
     revision = build_revision("one", None, **values)
     web = revision.get_component("web")
     assert web
-    assert suggest_schema_setting(revision, web) == f"web.release_command={setting}"
+    assert suggest_schema_setting(revision, web) == f"web.{setting}"
 
 
 @pytest.mark.parametrize(
