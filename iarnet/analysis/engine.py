@@ -31,6 +31,7 @@ from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
 from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatched_paths
 from iarnet.analysis.passes.database_per_component import create_database_per_component
 from iarnet.analysis.passes.dev_containers import drop_dev_containers
+from iarnet.analysis.passes.discarded_data import warn_about_discarded_data
 from iarnet.analysis.passes.django_files import serve_django_files
 from iarnet.analysis.passes.documented_volumes import add_documented_volumes
 from iarnet.analysis.passes.dotenv import add_dotenv_file, record_dotenv_variables
@@ -53,7 +54,6 @@ from iarnet.analysis.passes.release_phase import add_release_phases
 from iarnet.analysis.passes.sample_configs import copy_sample_configs
 from iarnet.analysis.passes.setup_env_warnings import warn_about_admin_and_url_env
 from iarnet.analysis.passes.spring_cloud import configure_spring_cloud_clients
-from iarnet.analysis.passes.spring_data_loss import warn_about_discarded_data
 from iarnet.analysis.passes.sql_init_scripts import add_sql_init_scripts
 from iarnet.analysis.passes.sqlite_volumes import persist_sqlite_files
 from iarnet.analysis.passes.token_setting_defaults import set_auth_token_defaults

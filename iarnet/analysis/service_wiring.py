@@ -15,6 +15,7 @@ from iarnet.analysis.dependency_edges import (
     find_env_references,
     is_browser_env,
 )
+from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.required_services import SQLITE_DRIVERS, detect_required_services, has_only_neon_drivers
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.analysis.service_connections import (
@@ -29,7 +30,7 @@ from iarnet.models.component import EnvVar, Port
 from iarnet.models.edge import Edge
 
 
-def add_required_services(_files: RepoFiles, app: AppDraft) -> None:
+def add_required_services(files: RepoFiles, app: AppDraft) -> None:
     """Add a component for each backing service that is used but not declared.
 
     A Compose file that includes the application is taken as complete, unless it expects a database on the developer's
@@ -51,7 +52,7 @@ def add_required_services(_files: RepoFiles, app: AppDraft) -> None:
                 )
                 app.warnings.append(AnalysisWarning(code="service-not-declared", message=message, severity="info"))
             else:
-                app.drafts.append(added := _new_service_draft(app, draft, service, reason))
+                app.drafts.append(added := _new_service_draft(files, app, draft, service, reason))
                 if credentials := _declared_credentials(draft, service) if app.declared_by else {}:
                     set_database_credentials(added, service.key, credentials)
                 present |= {service.key}
@@ -137,9 +138,11 @@ def inject_connection_env(files: RepoFiles, app: AppDraft) -> None:
                 _set_reference(source, target, reference)
 
 
-def _new_service_draft(app: AppDraft, client: ComponentDraft, service: BackingService, reason: str) -> ComponentDraft:
+def _new_service_draft(
+    files: RepoFiles, app: AppDraft, client: ComponentDraft, service: BackingService, reason: str
+) -> ComponentDraft:
     draft = ComponentDraft(make_unique_name(service.key, app.names()), service=service, inferred=True)
-    image = _MARIADB_IMAGE if service.key == "mysql" and _needs_legacy_mysql_auth(client) else service.image
+    image = _select_image(files, client, service)
     draft.facts = {
         "image": image,
         **backing_services.build_service_component_fields(service, image, _DEFAULT_POSTGRES_ENV),
@@ -167,15 +170,23 @@ def _new_service_draft(app: AppDraft, client: ComponentDraft, service: BackingSe
 _MARIADB_IMAGE = "mariadb:11"
 
 
-def _needs_legacy_mysql_auth(client: ComponentDraft) -> bool:
-    """Return whether the client needs MySQL 5 authentication, which MariaDB still uses.
+def _select_image(files: RepoFiles, client: ComponentDraft, service: BackingService) -> str:
+    """Return a server that the client's driver can talk to.
 
-    Node's original `mysql` driver does not support the authentication method of MySQL 8.
+    Node's original `mysql` driver lacks the authentication method of MySQL 8, which MariaDB does not need. Its
+    MongoDB driver uses, before version 3.2, messages that MongoDB 5.1 has removed.
     """
     known = client.profile.dependencies if client.profile and client.profile.ecosystem == "node" else frozenset()
-    return "mysql" in known and "mysql2" not in known
+    if service.key == "mysql" and "mysql" in known and "mysql2" not in known:
+        return _MARIADB_IMAGE
+    locks = (files.text(join_path(client.root or ".", name)) or "" for name in ("package-lock.json", "yarn.lock"))
+    return "mongo:5" if service.key == "mongo" and any(map(_OLD_MONGODB_DRIVER.search, locks)) else service.image
 
 
+_OLD_MONGODB_DRIVER = re.compile(
+    r'(?:^ {4}"(?:node_modules/)?mongodb": \{|^mongodb@.{1,100}:)\s{1,9}"?version"?:? "(?:2\.|3\.[01]\.)',
+    re.MULTILINE,
+)
 _DEFAULT_POSTGRES_ENV = {"POSTGRES_USER": "app", "POSTGRES_DB": "app"}
 
 

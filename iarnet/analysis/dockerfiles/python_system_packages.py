@@ -5,6 +5,7 @@ from collections.abc import Set
 _OPENCV = ((), ("libgl1", "libglib2.0-0"))
 _FFMPEG = ((), ("ffmpeg",))
 _MYSQL = (("gcc", "libc6-dev", "pkg-config", "default-libmysqlclient-dev"), ("libmariadb3",))
+_PANGO = ((), ("libpango-1.0-0", "libpangoft2-1.0-0", "libharfbuzz-subset0"))
 _DLIB = (("cmake", "g++", "make"), ())
 
 _SYSTEM_PACKAGES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -12,11 +13,14 @@ _SYSTEM_PACKAGES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "camelot-py": ((), ("ghostscript", "libgl1", "libglib2.0-0")),
     "deepface": _OPENCV,
     "discord-py[voice]": ((), ("ffmpeg", "libopus0")),
+    "django-renderpdf": _PANGO,
+    "django-weasyprint": _PANGO,
     "dlib": _DLIB,
     "face-recognition": _DLIB,
     "ffmpeg": _FFMPEG,
     "ffmpeg-python": _FFMPEG,
     "flask-mysqldb": _MYSQL,
+    "flask-weasyprint": _PANGO,
     "graphviz": ((), ("graphviz",)),
     "lightgbm": ((), ("libgomp1",)),
     "mediapipe": ((), ("libegl1", "libgl1", "libgles2", "libglib2.0-0")),
@@ -41,7 +45,7 @@ _SYSTEM_PACKAGES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "ultralytics": _OPENCV,
     "unstructured": ((), ("libmagic1", "poppler-utils", "tesseract-ocr")),
     "uwsgi": (("gcc", "libc6-dev"), ()),
-    "weasyprint": ((), ("libpango-1.0-0", "libpangoft2-1.0-0", "libharfbuzz-subset0")),
+    "weasyprint": _PANGO,
     "youtube-dl": ((), ("ffmpeg", "libopus0")),
     "yt-dlp": ((), ("ffmpeg", "libopus0")),
 }

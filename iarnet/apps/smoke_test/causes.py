@@ -9,6 +9,7 @@ CauseCode = Literal[
     "missing-table",
     "missing-variable",
     "missing-module",
+    "missing-library",
     "missing-file",
     "connection-refused",
     "unknown-host",
@@ -42,6 +43,7 @@ _PATTERNS: dict[CauseCode, tuple[str, ...]] = {
         rf"\bbecause {_NAME} is not installed",  # Django's system checks
         rf"\bError: Please install {_NAME} package",  # Sequelize
     ),
+    "missing-library": (rf"{_NAME}: cannot open shared object file",),  # the dynamic linker
     "missing-file": (
         rf"\bFileNotFoundError: .{{0,60}}directory: {_NAME}",
         rf"\bError: ENOENT: no such file or directory, (?:open|scandir) {_NAME}",

@@ -163,6 +163,12 @@ def _explain(seen: Observation, cause: Cause) -> tuple[str, str]:
         case "missing-module":
             remedy = f"Add its package to the project's runtime dependencies, commit, and run {deploy}."
             return f"The module {subject} is not installed.", remedy
+        case "missing-library":
+            build = seen.component.build
+            is_generated = build and build.dockerfile_inline and not build.is_custom
+            place = "`packages.txt`" if is_generated and seen.component.language == "python" else "a Dockerfile"
+            remedy = f"Add the Debian package that contains it to {place}, commit, and run {deploy}."
+            return f"The system library {subject} is not in the image.", remedy
         case "missing-file":
             remedy = (
                 f"Commit it, and check that `.gitignore` and `.dockerignore` do not exclude it. Then run {deploy}."

@@ -141,6 +141,7 @@ async def test_a_broken_site_has_a_problem(site: dict[str, Page], code: str, evi
         ("ModuleNotFoundError: No module named 'PIL'", "missing-module", "PIL"),
         ("Error: Cannot find module 'ejs'", "missing-module", "ejs"),
         ("FileNotFoundError: [Errno 2] No such file or directory: 'w/line.json'", "missing-file", "w/line.json"),
+        ("ImportError: libGL.so.1: cannot open shared object file: No such file", "missing-library", "libGL.so.1"),
         ("panic: open templates/base.html: no such file or directory", "missing-file", "templates/base.html"),
         ("Error: connect ECONNREFUSED 127.0.0.1:27017", "connection-refused", "127.0.0.1:27017"),
         ("Error 111 connecting to localhost:6379. Connection refused.", "connection-refused", "localhost:6379"),

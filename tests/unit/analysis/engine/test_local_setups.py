@@ -209,3 +209,24 @@ def test_equal_rewrites_share_a_note() -> None:
     code = "connect('localhost:5432')\n"
     [note] = run({**NODE, "b.js": code, "c.js": code}).warnings
     assert (note.file, "(also in c.js:1)" in note.message) == ("b.js", True)
+
+
+@pytest.mark.parametrize(("version", "image"), [("3.1.13", "mongo:5"), ("3.10.0", "mongo:7"), ("6.3.0", "mongo:7")])
+@pytest.mark.parametrize(
+    ("name", "entry"),
+    [
+        ("package-lock.json", '{\n  "dependencies": {\n    "mongodb": {\n      "version": "VERSION"}}}'),
+        ("yarn.lock", 'mongodb@^3:\n  version "VERSION"\n'),
+    ],
+)
+def test_mongodb_matches_the_locked_driver(name: str, entry: str, version: str, image: str) -> None:
+    files = {"package.json": NODE["package.json"].replace("pg", "mongoose"), name: entry.replace("VERSION", version)}
+    assert image in {each.image for each in analyze(InMemorySourceTree(NODE | files)).components}
+
+
+@pytest.mark.parametrize(("path", "prefix", "lines"), [("db.js", "", [2]), ("db.js", "// ", []), ("seed.js", "", [])])
+def test_a_forced_sync_of_sequelize_gets_a_warning(path: str, prefix: str, lines: list[int]) -> None:
+    manifest = NODE["package.json"].replace('"pg"', '"sequelize": "6", "pg"')
+    files = {"package.json": manifest, path: f"const db = connect()\n{prefix}db.sync({{ force: true }})\n"}
+    warnings = analyze(InMemorySourceTree(NODE | files)).warnings
+    assert [each.line for each in warnings if each.code == "discarded-data"] == lines

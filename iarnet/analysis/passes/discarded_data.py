@@ -1,19 +1,27 @@
-"""Warnings about Spring Boot settings that empty the database at each start."""
+"""Warnings about development settings that empty the database at each start."""
 
 import re
 from shlex import quote
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.java_connection_env import SpringSetting, read_spring_settings
 
 _URL, _DDL = "SPRING_DATASOURCE_URL", "SPRING_JPA_HIBERNATE_DDL_AUTO"
+_FORCED_SYNC = r"^[^/*]{0,200}\.sync\(\{ ?force: ?true\b"
+_NOT_THE_SERVER = re.compile(r"(?i)seed|test|spec|script|reset|setup|init")
 _DATA_ACCESS = re.compile(r"spring-boot-starter-(?:data-jpa|data-jdbc|jdbc|jooq)|mybatis.*starter")
 
 
 def warn_about_discarded_data(files: RepoFiles, app: AppDraft) -> None:
-    """Warn about an in-memory H2 database, and about a schema that Hibernate creates anew."""
+    """Warn about an in-memory H2 database, and about a schema that Hibernate or Sequelize creates anew."""
+    for draft in (each for each in app.drafts if "sequelize" in each.dependencies and each.kind in SERVER_KINDS):
+        calls = files.grep(_FORCED_SYNC, draft.root or ".", (".js", ".mjs", ".cjs", ".ts"), literals=("force",))
+        if call := next((each for each in calls if not _NOT_THE_SERVER.search(each.path)), None):
+            message = f"{draft.name} drops its tables, so every start deletes its records. Remove `force: true`."
+            draft.warn("discarded-data", message, call.path, call.line)
     for draft in (each for each in app.drafts if each.facts.get("framework") == "spring-boot"):
         settings = read_spring_settings(files, draft)
         url, ddl = settings.get(_URL), settings.get(_DDL)
