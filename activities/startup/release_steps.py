@@ -97,7 +97,8 @@ class ReleaseRunner:
     async def _require_database_on_volume(self, job: InstanceSpec, step: ReleaseStep) -> None:
         """Have the change add a volume for a database file that would disappear with the container."""
         files = get_written_files(self.provider)
-        databases = (await files.scan_files(job.name, FileQuery())).data.databases if files else ()
+        query = FileQuery(include=("/tmp",))  # the server needs even a temporary database that the step has prepared
+        databases = (await files.scan_files(job.name, query)).data.databases if files else ()
         if not (path := next(iter(databases), "")):
             return
         key, directory = f"{job.component}.volumes.sqlite", dirname(path)

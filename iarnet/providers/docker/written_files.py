@@ -69,7 +69,8 @@ def scan_container(client: docker.APIClient, id: str, query: FileQuery, *, is_lo
     selected = {path: size for path, size in sizes.items() if path in data or is_covered(path, directories)}
     size_bytes = max(layer_bytes, 0) if None in selected.values() else sum(filter(None, selected.values()))
     read_header = partial(ContainerArchive(client, id).read_start, size=HEADER_BYTES)
-    evident, others = classify_files({path: sizes[path] for path in data if is_data(path)}, read_header)
+    candidates = (path for path in data if is_data(path) or path.rpartition("/")[0] in query.include)
+    evident, others = classify_files({path: sizes[path] for path in candidates}, read_header)
     scan = FileScan(directories=directories, data=evident, other_directories=others, size_bytes=size_bytes)
     return WrittenPaths(scan, selected.keys(), mounts)
 

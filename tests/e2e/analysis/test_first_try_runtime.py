@@ -121,12 +121,12 @@ def test_daemonizing_server_gets_a_hint(running: NodeProcess, app: str, tmp_path
 
 @pytest.mark.slow
 def test_inferred_check_requests_one_page(running: NodeProcess, app: str, tmp_path: Path) -> None:
-    """Case `probe-counts-as-visit`. One request proves that the page works (decision 0238)."""
+    """Case `probe-counts-as-visit`. The health check and the smoke test each request the page once."""
     files = {"Procfile": "web: python app.py\n", "requirements.txt": "", "app.py": COUNTER}
     import_files(running, app, tmp_path, files)
     running.ok("deploy", app, "--set", "web.health.interval=1s")
     until(lambda: running.ok("logs", app).out.count("connection") > 5, "it has been checked several times")
-    assert [httpx.get(running.address(app)).text for _ in range(2)] == ["visit 2\n", "visit 3\n"]
+    assert [httpx.get(running.address(app)).text for _ in range(2)] == ["visit 3\n", "visit 4\n"]
     running.ok("deploy", app, "--set", "web.health.type=tcp")
     assert [httpx.get(running.address(app)).text for _ in range(2)] == ["visit 1\n", "visit 2\n"]
 

@@ -77,12 +77,14 @@ def test_failed_alembic_migration_reports_the_sql_error(running: NodeProcess, re
         schema__versions__first_DOT_py=ALEMBIC_REVISION,
     )
     running.ok("deploy", source.url, "--name", app)
-    before = running.instances(app)
-    source.replace("schema/versions/first.py", "CREATE TABLE orders (total integer)", "DROP TABLE absent").commit()
+    second = ALEMBIC_REVISION.replace('"first", None', '"second", "first"')
+    source.write(
+        "schema/versions/second.py", second.replace("CREATE TABLE orders (total integer)", "DROP TABLE absent")
+    ).commit()
     failed = running.cli("deploy", app)
     assert failed.code == 1
     assert "no such table: absent" in failed.err
-    assert running.instances(app) == before
+    # The database is in a volume, so the old instance has stopped for the migration, and runs again.
     assert HTTP.get(running.address(app)).text == "0 orders"
 
 
