@@ -9,7 +9,7 @@ from activities.instance_locks import InstanceLocks
 from iarnet.apps.recreation.recreator import needs_recreation
 from iarnet.data.backups.bound_resources import describe_kept_resources
 from iarnet.data.backups.inventory import load_data_instances
-from iarnet.data.backups.newer_jobs import list_newer_jobs
+from iarnet.data.backups.newer_jobs import PendingRelease, find_pending_release, list_data_users, list_newer_jobs
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.records import finish_restore
 from iarnet.data.backups.restore_plan import match_parts, plan_safety_backup, plan_start, require_same_data_directory
@@ -17,6 +17,7 @@ from iarnet.data.backups.restorer import Restorer
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import IarnetError
 from iarnet.models.backup import (
+    Backup,
     BackupPlan,
     BackupRequest,
     BeginRestoreInput,
@@ -34,6 +35,7 @@ from iarnet.models.backup import (
     StageUnitInput,
     derive_record_id,
 )
+from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.base import Clock, Store
 
 
@@ -60,13 +62,18 @@ class RestoreActivities:
         deployment = await plan_start(self._store, self._catalog, backup, request) if in_place else None
         kept = await describe_kept_resources(self._store, backup, request) if in_place else ()
         newer = await list_newer_jobs(self._store, backup) if in_place and backup.app == request.app else []
+        pending = await self._list_pending_releases(backup, request.app) if in_place else []
+        # Only the restored application is started, and a change would end a rollout.
+        due = {p.app: p for p in pending if (p.is_running or p.app == request.app) and not p.has_rollout}
+        if own := due.get(request.app):
+            deployment = own.build_request()
         restore = Restore(
             id=derive_record_id(run_id),
             backup_id=request.backup_id,
             app=request.app,
             verify_only=request.verify_only,
             starts_app=is_missing or deployment is not None,
-            notes=(*kept, *(each.note for each in newer)),
+            notes=(*kept, *(each.note for each in newer), *(p.describe(will_run=p.app in due) for p in pending)),
             safety_backup=request.safety_backup,
             allow_damaged=request.allow_damaged,
             step="deploying" if is_missing or deployment else "verifying",
@@ -83,7 +90,15 @@ class RestoreActivities:
             is_stopped=not await self._store.instances.list(app=request.app),
             skipped_jobs=next((each.names for each in newer if each.app == request.app), ()),
             schema_hint=" ".join(each.note for each in newer),
+            clients=tuple(name for name in due if name != request.app),
         )
+
+    @activity.defn
+    async def plan_client_release(self, request: RestoreRequest) -> ChangeRequest | None:
+        """Return the change with which `request.app` migrates a restored resource, unless it no longer needs one."""
+        backup = await self._store.backups.get(request.backup_id)
+        pending = await find_pending_release(self._store, backup, request.app)
+        return pending.build_request() if pending and pending.is_running and not pending.has_rollout else None
 
     @activity.defn
     async def plan_restore(self, request: RestoreRequest) -> list[RestoreUnit]:
@@ -163,6 +178,10 @@ class RestoreActivities:
         return RestoreResult(
             id=restore.id, previous_backup_id=restore.previous_backup_id, notes=restore.notes, failure=restore.failure
         )
+
+    async def _list_pending_releases(self, backup: Backup, app: str) -> list[PendingRelease]:
+        names = await list_data_users(self._store, backup) if backup.app == app else [app]
+        return [each for name in names if (each := await find_pending_release(self._store, backup, name))]
 
     async def _enter(self, id: str, step: RestoreStep) -> Restore:
         return await self._store.backups.update_restore(id, lambda stored: stored.model_copy(update={"step": step}))

@@ -25,6 +25,8 @@ from iarnet.models.backup import (
 )
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.workflow_io import ChangeResult
+from workflows.change.children import execute_planned
 from workflows.change.data_steps import DataSteps, capture_failure
 from workflows.change.manifest_steps import recreate_app, save_manifest, verify_manifest
 from workflows.change.restore_saga import RestoreSaga
@@ -43,7 +45,8 @@ class RestoreBackup:
 
     The earlier data is backed up first, and is put back if the replacement fails. Once the replacement has begun, a
     cancellation has no effect, and after a termination, `iarnet.data.backups.fence` keeps the instances stopped.
-    For an application that is not running, all of this is a step of the deployment that starts it.
+    For an application that is not running, or whose release phase is newer than the backup, all of this is a step of
+    the deployment that starts it.
     """
 
     @single_input_workflow_init
@@ -65,6 +68,9 @@ class RestoreBackup:
             failure = await self._recreate(plan)
         else:
             failure = await (self._restore_and_start(plan) if plan.deployment else self._restore(plan.id))
+        if plan.clients and not failure:
+            with ignore_cancellation():
+                failure = await shield_from_cancel(self._migrate_clients(plan.clients))
         return await shield_from_cancel(self._conclude(plan.id, failure))
 
     @workflow.query
@@ -96,6 +102,21 @@ class RestoreBackup:
         self._deployment = saga = RestoreSaga(plan, partial(self._restore, plan.id), explain)
         failure = await capture_failure(saga.run())
         return self._failure or failure
+
+    async def _migrate_clients(self, clients: tuple[str, ...]) -> DeploymentFailure | None:
+        """Run the release phases of the applications that use the restored resource. Return the first failure."""
+        first: DeploymentFailure | None = None
+        for app in clients:
+            plan = partial(
+                workflow.execute_local_activity_method,
+                RestoreActivities.plan_client_release,
+                self._request.model_copy(update={"app": app}),
+                **LOCAL_ACTIVITY_OPTIONS,
+            )
+            if failure := await capture_failure(execute_planned("DeployApp", app, plan, ChangeResult)):
+                message = f"The data was restored, but the release phase of {app} failed. {failure.message}"
+                first = first or failure.model_copy(update={"message": message})
+        return first
 
     async def _restore(self, id: str) -> DeploymentFailure | None:
         failure = await capture_failure(self._prepare(id))

@@ -377,11 +377,11 @@ class StagedVolume(Value):
 
 
 class RestorePlan(Value):
-    """A recorded restore, and the deployment that it is part of if its application is not running.
+    """A recorded restore, and the deployment that it is part of if its application must start or migrate.
 
     `components` get data. With `is_stopped`, the application has no instances. With `is_missing`, it is first
     created from the manifest, and only then has a deployment. `skipped_jobs` are newer than the backup, and
-    `schema_hint` says what to do about them.
+    `schema_hint` says what to do about them. `clients` are bound to the restored resource, and migrate it afterward.
     """
 
     id: BackupId
@@ -391,6 +391,7 @@ class RestorePlan(Value):
     is_stopped: bool = False
     skipped_jobs: tuple[ComponentName, ...] = ()
     schema_hint: str = ""
+    clients: tuple[AppName, ...] = ()
 
 
 class ManifestInput(Value):

@@ -89,7 +89,8 @@ class ChangeRequest(WorkflowRequest):
     unchanged; they get the current values of their secrets. `force` replaces the components that wait for an
     unreachable provider. A change adds to `refusals` when it plans again because a peer has refused its part.
     `skip_rollout` replaces all components at once, whatever their rollout strategy. `run_jobs` repeats the jobs
-    that would be skipped because they have completed before.
+    that would be skipped because they have completed before. `rerun_release` names the components whose migration
+    and release command run again, because their data was restored from an older backup.
     `strict` smoke tests all components, and fails on a problem.
     `may_add_capabilities`, and the `denied_actions` that `iarnet.yaml` may not use, are set by the node from the
     caller's permissions. A caller of Temporal has them all.
@@ -124,6 +125,7 @@ class ChangeRequest(WorkflowRequest):
     force: bool = False
     skip_rollout: bool = False
     run_jobs: bool = False
+    rerun_release: tuple[str, ...] = ()
     strict: bool = False
     pull: bool = False
     no_cache: bool = False

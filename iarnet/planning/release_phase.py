@@ -116,7 +116,7 @@ class ReleasePlanner:
     def _is_due(self, component: Component, kind: StepKind, is_empty: Sequence[bool]) -> bool:
         history = self.histories.get(format_history_key(component.name, kind), JobHistory())
         version = _compute_version(self.revision, component)
-        if any(is_empty) or self.request.run_jobs:
+        if any(is_empty) or self.request.run_jobs or component.name in self.request.rerun_release:
             return True
         if self._is_repeat:
             return False

@@ -69,6 +69,7 @@ def build_retry_request(
             "keep_containers": retry.keep_containers or previous.keep_containers,
             "skip_rollout": previous.skip_rollout,
             "run_jobs": previous.run_jobs,
+            "rerun_release": previous.rerun_release,
             "strict": previous.strict,
             "pull": previous.pull,
             "no_cache": previous.no_cache,

@@ -18,7 +18,7 @@ from workflows.runtime.cancellation import ignore_cancellation, shield_from_canc
 
 
 class RestoreSaga(ChangeSaga):
-    """The start of an application that does not run. Once its data is restored, a cancellation has no effect.
+    """The start or migration of a restored application. Once its data is restored, a cancellation has no effect.
 
     Args:
         plan: The restore, with its deployment.

@@ -6,9 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.data.backups import require_restic
+from tests.support.node.busybox import application, worker
 from tests.support.node.command_line import CommandResult
 from tests.support.node.harness import HTTP, NodeProcess
-from tests.support.node.repository import repository
+from tests.support.node.repository import Repository, repository
 from tests.support.release_phase import check_release_phase
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -49,6 +51,21 @@ class Command(migrate.Command):
             Group.objects.create(name=uuid.uuid4().hex)
 """
 _MIGRATION = "from django.db import migrations\nclass Migration(migrations.Migration): pass\n"
+_NOTES_MIGRATION = """
+from django.db import migrations
+
+class Migration(migrations.Migration):
+    operations = [migrations.RunSQL("CREATE TABLE notes (body text)")]
+"""
+_NOTES_URLS = """
+from django.conf import settings
+from django.db import connection
+
+urlpatterns += [
+    path("key", lambda _: HttpResponse(settings.SECRET_KEY)),
+    path("notes", lambda _: HttpResponse("notes" in connection.introspection.table_names())),
+]
+"""
 _FLASK = """
 import sqlite3
 from flask import Flask
@@ -78,6 +95,19 @@ def find_remedy(result: CommandResult, key: str) -> list[str]:
     return shlex.split(re.findall(rf"`iarnet ([^`]*{key}=[^`]*)`", result.out + result.err)[0])
 
 
+def create_django_project(directory: Path) -> Repository:
+    """Return a project whose page `/runs` counts the migrations that have run on its database."""
+    return repository(
+        directory,
+        Procfile="web: python manage.py runserver 0.0.0.0:8000 --noreload\n",
+        requirements_DOT_txt="django>=5.2,<5.3\ndj-database-url\npsycopg[binary]\n",
+        manage_DOT_py=_MANAGE,
+        lab__settings_DOT_py=_SETTINGS,
+        lab__urls_DOT_py=_URLS + _NOTES_URLS,
+        lab__management__commands__migrate_DOT_py=_COUNTING_MIGRATE,
+    )
+
+
 def test_commands_run_once_and_never_on_a_rollback(running: NodeProcess, repositories: Path) -> None:
     check_release_phase(running.cli, repositories / "released")
 
@@ -87,15 +117,7 @@ def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProce
     def count_runs() -> str:
         return HTTP.get(f"{running.address('lab', 'web')}/runs").text
 
-    source = repository(
-        repositories / "lab",
-        Procfile="web: python manage.py runserver 0.0.0.0:8000 --noreload\n",
-        requirements_DOT_txt="django>=5.2,<5.3\ndj-database-url\npsycopg[binary]\n",
-        manage_DOT_py=_MANAGE,
-        lab__settings_DOT_py=_SETTINGS,
-        lab__urls_DOT_py=_URLS,
-        lab__management__commands__migrate_DOT_py=_COUNTING_MIGRATE,
-    )
+    source = create_django_project(repositories / "lab")
     running.ok("deploy", source.url, "--name", "lab", "--set", "web.replicas=2", "--set", "web.stop_grace_period=0s")
     assert count_runs() == "1"
     assert {each["restarts"] for each in running.api("GET", "/api/v1/apps/lab/usage").json()["instances"]} == {0}
@@ -130,6 +152,57 @@ def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProce
     source.write("lab/views.py", "# No migration is pending.").commit()
     current = running.ok("deploy", "lab", "--set", "web.release_command=")
     assert ("external database" in current.out + current.err, count_runs()) == (False, "3")
+
+
+@pytest.mark.slow
+def test_restore_of_an_older_backup_is_migrated_and_keeps_the_signing_key(
+    running: NodeProcess, repositories: Path
+) -> None:
+    def read(*pages: str) -> list[str]:
+        return [HTTP.get(f"{running.address('diary', 'web')}/{page}").text for page in pages]
+
+    require_restic()
+    source = create_django_project(repositories / "diary")
+    running.ok("deploy", source.url, "--name", "diary", "--set", "web.stop_grace_period=0s")
+    [key] = read("key")
+    assert len(key) >= 32
+    backup = running.ok("--json", "backups", "create", "diary").json["id"]
+    source.write("lab/migrations/__init__.py", "").write("lab/migrations/0001_notes.py", _NOTES_MIGRATION).commit()
+    running.ok("deploy", "diary")
+    assert read("runs", "notes") == ["2", "True"]
+
+    restored = running.ok("backups", "restore", backup, "--yes")
+    assert read("runs", "notes", "key") == ["2", "True", key]
+    remedy = re.findall(r"`iarnet (rollback [^`]*)`", " ".join((restored.out + restored.err).split()))[0]
+    running.ok(*remedy.split())
+    running.ok("backups", "restore", backup, "--yes")
+    assert read("runs", "notes", "key") == ["1", "False", key]
+
+    running.ok("apps", "rm", "diary", "--delete-data", "--yes")
+    running.ok("backups", "restore", backup, "--yes")
+    assert read("runs", "key") == ["1", key]
+
+
+@pytest.mark.slow
+def test_restore_of_a_resource_runs_the_release_command_of_its_client(
+    running: NodeProcess, repositories: Path
+) -> None:
+    def redis(*words: str) -> str:
+        return running.ok("exec", "-a", "tally", "web", "--", "sh", "-c", " ".join((client, *words))).out.strip()
+
+    require_restic()
+    client = 'redis-cli --no-auth-warning -u "$REDIS_URL"'
+    source = application(repositories / "tally", worker("web", image="redis:7", stop_grace_period="0s"))
+    running.ok("deploy", source.url, "--name", "tally")
+    running.ok("resources", "create", "redis", "tallies")
+    running.ok("resources", "bind", "-a", "tally", "tallies")
+    redis("set runs 10")
+    backup = running.ok("--json", "backups", "create", "tallies").json["id"]
+    redis("set runs 20")
+    running.ok("deploy", "tally", "--set", f"web.release_command={client} incr runs")
+    assert redis("get runs") == "21"
+    running.ok("backups", "restore", backup, "--yes")
+    assert redis("get runs") == "11"
 
 
 @pytest.mark.slow
