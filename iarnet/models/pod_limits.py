@@ -51,7 +51,7 @@ def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
         ],
         ("joins the group {}", "use a numeric ID"): [name for name in options.groups if not name.isdecimal()],
         ("needs the repository's files in the writable volume at {}", "mount them read-only"): [
-            volume.path for volume in workload.volumes if volume.seed
+            volume.path for volume in workload.volumes if volume.seed == "file" or (volume.seed and volume.concurrent)
         ],
         ("mounts the volume of {}", "bind a resource that is reached over the network"): [
             mount.resource for mount in getattr(workload, "mounts", ())

@@ -8,7 +8,7 @@ from typing import cast
 from iarnet.errors import ProviderRefused
 from iarnet.models.image_pin import ImagePin, select_image_reference
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.provider import ProviderHealth
+from iarnet.models.provider import ProviderHealth, ProviderInfo
 from iarnet.providers.base import (
     AccessCheck,
     AppNetworks,
@@ -32,6 +32,7 @@ from iarnet.providers.base import (
     TaskFiles,
     WrittenFiles,
 )
+from iarnet.providers.pod_files import PodFiles
 
 
 async def can_supply_image(source: ImageSource | None, image: str, architecture: str) -> bool:
@@ -107,6 +108,16 @@ def require_task_files(provider: Provider) -> TaskFiles:
 def get_written_files(provider: Provider) -> WrittenFiles | None:
     """Return the provider's access to files outside volumes, or None if it has none."""
     return cast(WrittenFiles, provider) if provider.info.capabilities.written_files else None
+
+
+def get_file_reader(provider: Provider) -> WrittenFiles | PodFiles | None:
+    """Return a way to read the files that a running instance has written outside volumes, or None."""
+    return PodFiles(require_exec(provider)) if reads_pod_files(provider.info) else get_written_files(provider)
+
+
+def reads_pod_files(info: ProviderInfo) -> bool:
+    """Return whether a provider's written files can be read only while their instance runs."""
+    return info.type == "kubernetes" and info.capabilities.exec
 
 
 def require_written_files(provider: Provider) -> WrittenFiles:

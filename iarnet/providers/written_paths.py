@@ -12,6 +12,7 @@ from iarnet.models.written_files import (
     MAX_DIRECTORIES,
     MAX_DIRECTORY_LENGTH,
     SHARED_DIRECTORIES,
+    FileScan,
     WrittenData,
     is_within,
 )
@@ -56,7 +57,8 @@ _TOOL_DIRECTORY = re.compile(r"/\.(?!data/|local/)[^/]*/")
 _DATABASE_NAME = re.compile(r"(?i)\.(?:db3?|s3db|sqlite3?|b?bolt|boltdb|duckdb|litedb|mdb|nedb|realm)\Z")
 _DATABASE_HEADER = re.compile(rb"SQLite format 3\x00|H:2,|.{16}\xed\xda\x0c\xed|.{8}DUCK", re.DOTALL)
 """The magic numbers of SQLite (https://www.sqlite.org/fileformat.html), H2's MVStore, bbolt and DuckDB."""
-_SOURCE_NAME = re.compile(r"\.(?:[cm]?js|jsx|tsx?|vue|css|html|pyc?|php|rb|sh|jar|class)\Z")
+SOURCE_SUFFIXES = "[cm]?js|jsx|tsx?|vue|css|html|pyc?|php|rb|sh|jar|class"
+_SOURCE_NAME = re.compile(rf"\.(?:{SOURCE_SUFFIXES})\Z")
 _JOURNAL_SUFFIX = re.compile(r"(?:-wal|-shm|-journal|\.wal)\Z")
 _PAGE_BYTES = 512
 """The size of each of these databases is a multiple of this."""
@@ -110,6 +112,28 @@ def select_directories(files: Iterable[str]) -> tuple[str, ...]:
                 found -= children
                 found.add(parent)
     return tuple(sorted(each for each in found if found.isdisjoint(list_ancestors(each))))[:MAX_DIRECTORIES]
+
+
+def summarize_files(
+    sizes: Mapping[str, int | None],
+    include: Collection[str],
+    read_header: Callable[[str], bytes],
+    total_bytes: int = 0,
+) -> tuple[FileScan, list[str]]:
+    """Return the result of a scan and the paths to save, given the written paths that are not ignored.
+
+    `total_bytes` is reported if a size is unknown. The other arguments are those of `is_data` and `classify_files`.
+    """
+    data = {path for path, size in sizes.items() if size != 0 and is_data(path, include)}
+    requested = [f"{each}/." for each in include if any(is_within(path, each) for path in sizes)]
+    directories = select_directories([*data, *requested])
+    selected = {path: size for path, size in sizes.items() if path in data or is_covered(path, directories)}
+    size_bytes = total_bytes if None in selected.values() else sum(filter(None, selected.values()))
+    candidates = (path for path in data if is_data(path) or path.rpartition("/")[0] in include)
+    evident, others = classify_files({path: sizes[path] for path in candidates}, read_header)
+    return FileScan(directories=directories, data=evident, other_directories=others, size_bytes=size_bytes), [
+        *selected
+    ]
 
 
 def classify_files(

@@ -15,7 +15,7 @@ from iarnet.models.written_files import AUTO_VOLUMES_FIELD, FileQuery, FileScan,
 from iarnet.planning.override_merge import merge_overrides
 from iarnet.planning.written_files import build_volume_overrides, find_volume, may_carry_data
 from iarnet.providers.base import Providers
-from iarnet.providers.capabilities import get_written_files
+from iarnet.providers.capabilities import get_file_reader, reads_pod_files
 from iarnet.store.base import Store
 
 AUTOMATIC_CAUSES = ("heal", "recover", "migrate", "autoscale", "rollout")
@@ -52,11 +52,8 @@ async def find_carried_data(
     It is in an instance that the plan replaces, or in the saved files of one that a stop or failed change removed.
     """
     carried = CarriedData()
-    deploying = {
-        op.component
-        for op in plan.operations
-        if op.kind == "deploy" and snapshot.states[op.provider_id].info.capabilities.written_files
-    }
+    infos = ((op.component, snapshot.states[op.provider_id].info) for op in plan.operations if op.kind == "deploy")
+    deploying = {name for name, info in infos if info.capabilities.written_files or reads_pod_files(info)}
     components = [c for c in revision.components if c.name in deploying and may_carry_data(revision, c)]
     if not components or prepare.pins or prepare.precedes_restore or await store.resources.find(plan.app):
         return carried
@@ -73,7 +70,7 @@ async def find_carried_data(
 async def scan_instance(providers: Providers, removal: Operation, query: FileQuery) -> FileScan:
     """Scan an instance, or report nothing if that fails. Its removal scans it again."""
     with suppress(IarnetError, TimeoutError):
-        if files := get_written_files(providers.get(removal.provider_id)):
+        if files := get_file_reader(providers.get(removal.provider_id)):
             return await asyncio.wait_for(files.scan_files(removal.instance, query), _SCAN_TIMEOUT_S)
     return FileScan()
 

@@ -1,7 +1,7 @@
 """The review of what the instances that a plan removes have written outside their volumes."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from iarnet.apps.prepare.carried_data import AUTOMATIC_CAUSES, CarriedData, scan_instance
@@ -21,7 +21,7 @@ from iarnet.planning.written_files import (
     suggest_volume,
 )
 from iarnet.providers.base import Providers
-from iarnet.providers.capabilities import require_written_files
+from iarnet.providers.capabilities import reads_pod_files, require_written_files
 from iarnet.store.base import Store
 
 
@@ -50,7 +50,8 @@ class WrittenFileReviewer:
         request, actual = prepare.request, snapshot.actual
         removals = [op for op in plan.operations if op.kind == "remove"]
         for op in (op for op in removals if op.component in request.restore_files):
-            require_written_files(self.providers.get(op.provider_id))
+            if not self._is_pod(op):
+                require_written_files(self.providers.get(op.provider_id))
         # A resource has neither overrides nor a retry.
         is_resource = bool(removals and await self.store.resources.find(plan.app))
         names = [c.name for c in revision.components] if revision else [each.component for each in actual]
@@ -71,6 +72,9 @@ class WrittenFileReviewer:
             self._require_within_limit(prepare, found)
         return plan
 
+    def _is_pod(self, removal: Operation) -> bool:
+        return reads_pod_files(self.providers.get(removal.provider_id).info)
+
     async def _scan_removals(self, plan: Plan, query: FileQuery) -> list[tuple[Operation, FileScan]]:
         """Return the removals that leave files behind, each with those files."""
 
@@ -88,22 +92,26 @@ class WrittenFileReviewer:
         days, limit = f"{self.policy.saved_files_days:g} days", self.policy.saved_files_bytes
         outcome = f"They will be saved for {days}"
         if scan.size_bytes > limit:
-            outcome = f"They exceed {format_size(limit)}B, so the stopped container will be kept for {days}"
+            fate = "they will be deleted" if self._is_pod(op) else f"the stopped container will be kept for {days}"
+            outcome = f"They exceed {format_size(limit)}B, so {fate}"
             outcome += "" if is_exempt else " (this needs --keep-containers)"
         command = "" if op.files and op.files.is_final else suggest_volume(app, op.component, scan.directories)
         subject = describe_written_files(op.component, scan.directories, scan.size_bytes)
         return f"{WARNING_PREFIX}{subject} {outcome}, and new instances start without them. {command}".rstrip()
 
-    def _require_within_limit(self, prepare: PrepareChangeInput, found: Iterable[tuple[Operation, FileScan]]) -> None:
+    def _require_within_limit(self, prepare: PrepareChangeInput, found: Sequence[tuple[Operation, FileScan]]) -> None:
         app, limit = prepare.request.app, self.policy.saved_files_bytes
         if large := {op.component: scan for op, scan in found if scan.size_bytes > limit}:
             subjects = (describe_written_files(name, s.directories, s.size_bytes) for name, s in large.items())
-            commands = (suggest_volume(app, name, scan.directories) for name, scan in large.items())
+            commands = [suggest_volume(app, name, scan.directories) for name, scan in large.items()]
             verb = {"stop": "apps stop", "delete": "apps rm"}.get(prepare.kind, "retry")
             confirmation = (
                 f"To continue without them, run `iarnet {verb} {app} --keep-containers` (API: `keep_containers`). "
                 f"The stopped containers are then kept for {self.policy.saved_files_days:g} days."
             )
+            if any(self._is_pod(op) for op, _ in found if op.component in large):
+                commands = ["To keep them, raise the node's `retention.saved_files_bytes`."]
+                confirmation += " Kubernetes keeps none, so there the files are deleted."
             raise ConfirmationRequired(
                 f"{' '.join(subjects)} At most {format_size(limit)}B can be saved, so nothing was changed.",
                 where=CONFIRMATION_FIELD,

@@ -11,7 +11,7 @@ from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.written_files import FileQuery
 from iarnet.planning.written_files import suggest_volume
 from iarnet.providers.base import Providers
-from iarnet.providers.capabilities import get_written_files
+from iarnet.providers.capabilities import get_file_reader
 from iarnet.store.base import Store
 
 _SCAN_TIMEOUT_S = 20.0
@@ -32,7 +32,7 @@ async def describe_omissions(
 
 async def _describe_files(providers: Providers, instance: Instance) -> str:
     with suppress(IarnetError, TimeoutError):  # the data that was saved matters more than this warning
-        if files := get_written_files(providers.get(instance.provider_id)):
+        if files := get_file_reader(providers.get(instance.provider_id)):
             scan = await asyncio.wait_for(files.scan_files(instance.name, FileQuery()), _SCAN_TIMEOUT_S)
             if scan.directories:
                 subject = f"The backup lacks the files of {instance.component} in {', '.join(scan.directories)}."

@@ -9,7 +9,7 @@ from typing import IO, NamedTuple
 
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import MountedVolumes
-from iarnet.errors import IarnetError, InvalidInput, NotFound, StaleEpoch
+from iarnet.errors import IarnetError, InvalidInput, NotFound, ProviderRefused, StaleEpoch
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import WARNING_PREFIX
@@ -18,6 +18,7 @@ from iarnet.models.retention import RetentionPolicy
 from iarnet.models.volume import VolumeRecord, build_volume_key
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
 from iarnet.models.written_files import (
+    AUTO_VOLUMES_FIELD,
     FileHandling,
     FileQuery,
     FileScan,
@@ -26,15 +27,24 @@ from iarnet.models.written_files import (
     derive_saved_files_id,
     is_within,
 )
-from iarnet.planning.written_files import ALL_DATA, describe_pending_data, describe_saved_files, find_volume
+from iarnet.planning.written_files import (
+    ALL_DATA,
+    describe_pending_data,
+    describe_saved_files,
+    describe_written_files,
+    find_volume,
+)
 from iarnet.providers.base import Providers, WrittenFiles
-from iarnet.providers.capabilities import get_written_files, require_written_files
+from iarnet.providers.capabilities import get_file_reader, get_written_files, require_written_files
 from iarnet.providers.file_archive import CHUNK_BYTES, open_spool
+from iarnet.providers.pod_files import PodFiles
 from iarnet.providers.written_paths import is_covered
 from iarnet.store.base import Clock, Store
 
 _EXPORT_TIMEOUT_S = 120.0
 _FULL_ARCHIVES_PER_APP = 10
+_POD_SCAN_TIMEOUT_S = 30.0
+_POD_EXPORT_ATTEMPTS = 3
 
 
 class SaveResult(NamedTuple):
@@ -61,12 +71,16 @@ class FileSaver:
         """Stop an instance and save its files, so that its name can be removed. Idempotent.
 
         If they cannot be archived, the container is kept under another name. After an error, it must not be removed.
+        A pod's files end with it, so they are saved while it still runs.
         """
-        files, handling = get_written_files(self.providers.get(instance.provider_id)), handling or FileHandling()
+        files, handling = get_file_reader(self.providers.get(instance.provider_id)), handling or FileHandling()
         if files is None or handling.discard:
             return SaveResult()
         try:
-            scan = await _scan(files, instance.name, FileQuery(include=handling.restore, stop_epoch=epoch))
+            if isinstance(files, PodFiles):
+                scan = await _scan_pod(files, instance, handling)
+            else:
+                scan = await _scan(files, instance.name, FileQuery(include=handling.restore, stop_epoch=epoch))
         except NotFound:
             return SaveResult()
         if not (scan.directories or scan.problem):
@@ -74,7 +88,10 @@ class FileSaver:
         carried = scan.select_data(handling.carry)
         saved = self._build_record(instance, scan, deployment_id)
         saved = saved.model_copy(update={"carried": carried, "pending": tuple(carried)})
-        if problem := scan.problem or await self._archive(files, saved, handling.restore):
+        if isinstance(files, PodFiles):
+            if problem := await self._archive_pod(files, saved, handling):
+                return SaveResult(note=problem)
+        elif problem := scan.problem or await self._archive(files, saved, handling.restore):
             saved = saved.model_copy(update={"storage": "container"})
             await self.store.saved_files.put(saved)
             try:
@@ -209,7 +226,29 @@ class FileSaver:
             expires_at=self.clock() + timedelta(days=self.policy.saved_files_days),
         )
 
-    async def _archive(self, files: WrittenFiles, saved: SavedFiles, include: tuple[str, ...]) -> str:
+    async def _archive_pod(self, files: PodFiles, saved: SavedFiles, handling: FileHandling) -> str:
+        """Archive a running pod's files. Return a warning if they are lost, or "".
+
+        Raises:
+            ProviderRefused: Files that the next instance is to get could not be saved.
+        """
+        for _ in range(_POD_EXPORT_ATTEMPTS):  # the program may write while they are read
+            if not (problem := await self._archive(files, saved, handling.restore)):
+                return ""
+        subject = f"{describe_written_files(saved.component, saved.directories, saved.size_bytes)} {problem}"
+        if saved.carried or handling.restore:
+            raise ProviderRefused(
+                f"{subject}, so the instance keeps running.",
+                where=saved.instance,
+                component=saved.component,
+                hint="Try again when it is idle, or raise the node's `retention.saved_files_bytes`. To give up the "
+                f"files, run `iarnet deploy {saved.app} --set {saved.component}.{AUTO_VOLUMES_FIELD}=false "
+                "--keep-containers`.",
+            )
+        await self._add_event(saved, note := f"{WARNING_PREFIX}{subject}, so they are deleted with the pod.")
+        return note
+
+    async def _archive(self, files: WrittenFiles | PodFiles, saved: SavedFiles, include: tuple[str, ...]) -> str:
         """Store an archive of the files. Return why that is impossible, or ""."""
         limit = self.policy.saved_files_bytes
         too_large = f"They exceed {format_size(limit)}B"
@@ -273,6 +312,18 @@ async def _scan(files: WrittenFiles, name: str, query: FileQuery) -> FileScan:
         if error.retryable or isinstance(error, NotFound | StaleEpoch):
             raise
         return FileScan(problem=f"Listing them failed ({error.message[:400]})")
+
+
+async def _scan_pod(files: PodFiles, instance: Instance, handling: FileHandling) -> FileScan:
+    """Scan a pod. Unless its files are expected in a volume, a node that does not answer must not block a repair."""
+    if instance.state != "running":
+        return FileScan()
+    scan = files.scan_files(instance.name, FileQuery(include=handling.restore))
+    if handling.restore or handling.carry not in ((), ALL_DATA):
+        return await scan
+    with suppress(IarnetError, TimeoutError):
+        return await asyncio.wait_for(scan, _POD_SCAN_TIMEOUT_S)
+    return FileScan()
 
 
 def _has(saved: SavedFiles, directory: str) -> bool:

@@ -21,12 +21,12 @@ from iarnet.providers.docker_engine.raw_requests import send_engine_request
 from iarnet.providers.file_archive import CHUNK_BYTES, END_OF_ARCHIVE
 from iarnet.providers.written_paths import (
     HEADER_BYTES,
-    classify_files,
     is_covered,
     is_data,
     is_ignored,
     list_ancestors,
     select_directories,
+    summarize_files,
 )
 
 _DELETED = 2
@@ -63,16 +63,9 @@ def scan_container(client: docker.APIClient, id: str, query: FileQuery, *, is_lo
     sizes = _read_layer(container, is_wanted) if is_local else None
     if sizes is None:
         sizes = _request_changes(client, id, is_wanted, query)
-    data = {path for path, size in sizes.items() if size != 0 and is_data(path, query.include)}
-    requested = [f"{each}/." for each in query.include if any(is_within(path, each) for path in sizes)]
-    directories = select_directories([*data, *requested])
-    selected = {path: size for path, size in sizes.items() if path in data or is_covered(path, directories)}
-    size_bytes = max(layer_bytes, 0) if None in selected.values() else sum(filter(None, selected.values()))
     read_header = partial(ContainerArchive(client, id).read_start, size=HEADER_BYTES)
-    candidates = (path for path in data if is_data(path) or path.rpartition("/")[0] in query.include)
-    evident, others = classify_files({path: sizes[path] for path in candidates}, read_header)
-    scan = FileScan(directories=directories, data=evident, other_directories=others, size_bytes=size_bytes)
-    return WrittenPaths(scan, selected.keys(), mounts)
+    scan, paths = summarize_files(sizes, query.include, read_header, max(layer_bytes, 0))
+    return WrittenPaths(scan, paths, mounts)
 
 
 class LayerExport:

@@ -22,9 +22,7 @@ from iarnet.providers.kubernetes.names import (
     KubernetesNames,
 )
 from iarnet.providers.kubernetes.pod_data import PodData
-
-COPY_UNSUPPORTED_STATUS = 127
-"""The exit code of the init container if the image lacks a program that copying its files requires."""
+from iarnet.providers.kubernetes.volume_seeding import COPY_SCRIPT, VOLUME_DIRECTORY
 
 _HOST_TOPOLOGY = "kubernetes.io/hostname"
 # IARNet reports a slow start before the kubelet restarts the container for it.
@@ -33,19 +31,6 @@ _STARTUP_MARGIN_S = 30
 _MIN_UPTIME_S = 2
 # Any fixed group works: the kubelet gives the volumes to it, and adds the container's user to it.
 _VOLUME_GROUP = 10001
-# PostgreSQL and MySQL refuse a data directory that has the file system's `lost+found` in it.
-_VOLUME_DIRECTORY = "data"
-# The arguments are pairs of a path in the image and the root of a claim. The marker lets an interrupted copy resume.
-_COPY_SCRIPT = f"""
-for program in mkdir ls cp rm; do command -v "$program" > /dev/null || exit {COPY_UNSUPPORTED_STATUS}; done
-while [ "$#" -gt 0 ]; do
-  data="$2/{_VOLUME_DIRECTORY}"
-  if mkdir -p "$data" && [ -d "$1" ] && [ -w "$data" ] && {{ [ -e "$2/copying" ] || [ -z "`ls -A "$data"`" ]; }}; then
-    : > "$2/copying" && {{ cp -a "$1/." "$data" || cp -Rf "$1/." "$data"; }} && rm -f "$2/copying" || exit 1
-  fi
-  shift 2
-done
-"""
 
 
 def build_pod_template(
@@ -61,7 +46,7 @@ def build_pod_template(
     """Return a controller's `spec.template`, without what `add_pod_networking` adds.
 
     The spec must have passed `check_supported`. With `copy_files`, an init container gives each empty volume the
-    image's files at its path, as Docker does; that requires a shell in the image.
+    image's files at its path, as Docker does, and merges them into each seeded one; that requires a shell.
     """
     claims = {mount.key: f"volume-{index}" for index, mount in enumerate(mounts)}
     memory = _list_memory_directories(spec)
@@ -76,7 +61,7 @@ def build_pod_template(
         "securityContext": _build_container_security(spec),
         "volumeMounts": [
             *(
-                {"name": claims[m.key], "mountPath": m.path, "subPath": _VOLUME_DIRECTORY, "readOnly": m.read_only}
+                {"name": claims[m.key], "mountPath": m.path, "subPath": VOLUME_DIRECTORY, "readOnly": m.read_only}
                 for m in mounts
             ),
             *({"name": f"memory-{index}", "mountPath": path} for index, path in enumerate(memory)),
@@ -91,7 +76,7 @@ def build_pod_template(
     pull_secrets = [*options.pull_secrets, *([data.source] if data.has_pull_credentials else [])]
     pod = {
         "containers": [_omit_empty(container)],
-        "initContainers": [_build_copy_container(container, mounts, claims)] if mounts and copy_files else [],
+        "initContainers": [_build_copy_container(spec, container, mounts, claims)] if mounts and copy_files else [],
         "volumes": [
             *(
                 {"name": name, "persistentVolumeClaim": {"claimName": names.claim(spec.app, key)}}
@@ -150,11 +135,17 @@ def get_probe_port(check: HealthCheck, ports: Sequence[PortBinding]) -> int | No
     return check.port or next((binding.port for binding in ports if binding.protocol == "tcp"), None)
 
 
-def _build_copy_container(main: Object, mounts: Sequence[VolumeMount], claims: dict[str, str]) -> Object:
-    arguments = [word.replace("$", "$$") for m in mounts for word in (m.path, f"/.iarnet/{claims[m.key]}")]
+def _build_copy_container(
+    spec: InstanceSpec, main: Object, mounts: Sequence[VolumeMount], claims: dict[str, str]
+) -> Object:
+    seeded = {build_volume_key(spec.component, volume) for volume in spec.volumes if volume.seed}
+    # Components that share a volume deliver different images to it.
+    manifest = f"manifest-{spec.image_volumes.owner or spec.component}"
+    triples = ((m.path, f"/.iarnet/{claims[m.key]}", manifest if m.key in seeded else "") for m in mounts)
+    command = ("sh", "-c", COPY_SCRIPT, "sh", *(word for triple in triples for word in triple))
     return {key: main[key] for key in ("image", "resources", "securityContext")} | {
         "name": COPY_CONTAINER_NAME,
-        "command": ["sh", "-c", _COPY_SCRIPT, "sh", *arguments],
+        "command": [word.replace("$", "$$") for word in command],
         "volumeMounts": [{"name": name, "mountPath": f"/.iarnet/{name}"} for name in claims.values()],
         "terminationMessagePolicy": "FallbackToLogsOnError",
     }

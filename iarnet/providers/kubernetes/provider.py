@@ -56,6 +56,7 @@ from iarnet.providers.kubernetes.task_termination import end_pod, stop_task, sto
 from iarnet.providers.kubernetes.termination import stop_workload
 from iarnet.providers.kubernetes.traffic_admission import withhold_traffic
 from iarnet.providers.kubernetes.usage import UsageReader
+from iarnet.providers.kubernetes.volume_seeding import describe_conflicts
 from iarnet.providers.kubernetes.workloads import WorkloadView, watch_workloads
 from iarnet.providers.readiness import build_disappeared_error
 from iarnet.providers.staged_inputs import StagedInputs
@@ -155,6 +156,15 @@ class KubernetesProvider(NativeServicesMixin):
         try:
             return await self._deploy(view, spec, copy_files=True)
         except ShellMissing:
+            if seeded := next((volume for volume in spec.volumes if volume.seed), None):
+                # It could keep running the code of an earlier commit.
+                raise ProviderRefused(
+                    f"The image of {spec.component} lacks the programs that merge its files into {seeded.path}.",
+                    where=spec.name,
+                    component=spec.component,
+                    hint="Add BusyBox to the image, or use a Docker provider. If the directory holds no code, "
+                    "declare the volume in iarnet.yaml instead.",
+                ) from None
             instance = await self._deploy(view, spec, copy_files=False)
         note = f"{spec.image} has no shell, so files that it has at the paths of its volumes were not copied there."
         return instance.model_copy(update={"notes": (*instance.notes, note)})
@@ -356,7 +366,8 @@ class KubernetesProvider(NativeServicesMixin):
             raise
         if started is None:
             raise build_disappeared_error(spec)
-        return started.instance.model_copy(update={"notes": notes})
+        conflicts = describe_conflicts(spec.component, started.pod) if is_new and started.pod else ()
+        return started.instance.model_copy(update={"notes": (*notes, *conflicts)})
 
     async def _deploy_task(self, view: WorkloadView, spec: InstanceSpec) -> Instance:
         """Start a task's Job unless it has ever been started. Only `InsufficientCapacity` removes it again."""

@@ -21,7 +21,7 @@ from iarnet.providers.kubernetes.controllers import Workload, format_reason, is_
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.logs import get_container_status
 from iarnet.providers.kubernetes.names import COPY_CONTAINER_NAME, INPUT_CONTAINER_NAME
-from iarnet.providers.kubernetes.pod_template import COPY_UNSUPPORTED_STATUS
+from iarnet.providers.kubernetes.volume_seeding import COPY_UNSUPPORTED_STATUS
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
 START_TIMEOUT_S = 600.0

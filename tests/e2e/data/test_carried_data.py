@@ -1,5 +1,8 @@
 """A database or an upload outside volumes survives the replacement of its instance, with no setting."""
 
+import json
+import re
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -9,7 +12,9 @@ import pytest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.support.node.busybox import application, worker
+from tests.support.node.cluster import ClusterNode
 from tests.support.node.harness import NodeProcess, run_node
+from tests.support.node.other_provider import run_with_provider
 from tests.support.node.repository import repository
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
@@ -75,6 +80,23 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
         yield made
 
 
+@pytest.fixture(scope="module")
+def hub(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterNode]:
+    """A node with a Docker engine, and a Kubernetes cluster named `other`."""
+    request.getfixturevalue("kubernetes_cluster").push_image(HELPER_IMAGE)
+    with run_with_provider(request, "kubernetes", tmp_path_factory.mktemp("hub") / "nodes") as made:
+        yield made
+
+
+def post_inside(hub: ClusterNode, app: str, text: str) -> Any:
+    """Like `post`, from within the instance."""
+    script = "import sys, urllib.request as r; print(r.urlopen(sys.argv[1], b'').read().decode())"
+    url = f"http://127.0.0.1:8000/{text}"
+    state = json.loads(hub.ok("exec", "-a", app, "web", "--", "python", "-c", script, url).out)
+    assert state["uploads"] == sorted(state["notes"])
+    return state["code"], state["notes"]
+
+
 def post(node: NodeProcess, app: str, text: str) -> Any:
     """Add a record with an upload, and return the code's version and the records."""
     state = httpx.post(f"{node.address(app).rstrip('/')}/{text}", trust_env=False, timeout=30).json()
@@ -131,3 +153,48 @@ def test_restart_and_stop_keep_the_data_of_a_single_replica(node: NodeProcess, r
     assert "/store/b.db is saved until" in node.ok("apps", "stop", app).out
     node.ok("apps", "start", app)
     assert run("main", "cat /srv/media/a /store/b.db") == ["a", "b"]
+
+
+def test_data_in_a_pod_survives_commits_and_a_rollback(hub: ClusterNode, tmp_path: Path) -> None:
+    source = repository(tmp_path / "pod", **FILES)
+    hub.ok("deploy", source.url, "--name", "pod", "--set", "web.placement.provider=other")
+    post_inside(hub, "pod", "a")
+    source.write("version.py", 'VERSION = "two"\n').commit()
+    note = "keeps its data in /app/notes, /app/public/uploads, which moves into a volume at /app"
+    assert note in hub.ok("plan", "pod").out
+    assert note in hub.ok("deploy", "pod").out
+    # What a program writes while it shuts down ends with the pod.
+    assert post_inside(hub, "pod", "b") == (["two", "red", True], ["a", "b"])
+
+    (source.path / "old.txt").unlink()
+    source.write("version.py", 'VERSION = "three"\n').write("theme.css", "$green").commit()
+    assert "replaces the program's changes to /app/theme.css" in hub.ok("deploy", "pod").out
+    assert post_inside(hub, "pod", "c") == (["three", "green", False], ["a", "b", "c"])
+    hub.ok("rollback", "pod", "--revision", "r1")
+    assert post_inside(hub, "pod", "d") == (["1", "red", True], ["a", "b", "c", "d"])
+
+
+def test_component_with_carried_data_moves_to_kubernetes(hub: ClusterNode, tmp_path: Path) -> None:
+    source = repository(tmp_path / "moved", **FILES)
+    hub.ok("deploy", source.url, "--name", "moved", "--set", "web.placement.provider=local-docker")
+    post_inside(hub, "moved", "a")
+    source.write("version.py", 'VERSION = "two"\n').commit()
+    hub.ok("deploy", "moved", "--set", "web.placement.provider=")
+    hub.ok("apps", "move", "-a", "moved", "web", "--to", "other")
+    source.write("version.py", 'VERSION = "three"\n').commit()
+    hub.ok("deploy", "moved")
+    assert post_inside(hub, "moved", "b") == (["three", "red", True], ["a", "last", "b"])
+    assert "other" in hub.ok("status", "moved").out
+
+
+def test_printed_command_keeps_the_other_files_of_a_pod(hub: ClusterNode, tmp_path: Path) -> None:
+    def run(script: str) -> list[str]:
+        return hub.ok("exec", "-a", "reports", "main", "--", "sh", "-c", script).out.split()
+
+    source = application(tmp_path / "reports", worker("main", placement="{provider: other}", stop_grace_period="0s"))
+    hub.ok("deploy", source.url, "--name", "reports")
+    run("mkdir -p /srv/reports; echo a > /srv/reports/a")
+    result = hub.ok("apps", "restart", "reports").out
+    run("mkdir -p /srv/reports; echo b > /srv/reports/b")
+    hub.ok(*shlex.split(re.findall(r"`iarnet (volumes create [^`]*)`", result)[0]))
+    assert run("cat /srv/reports/a /srv/reports/b") == ["a", "b"]

@@ -42,5 +42,6 @@ def run_with_provider(
             stack.enter_context(link_hosts(kube, hub.host))
             stack.enter_context(forward_loopback_port(hub.host, int(kube.registry.rpartition(":")[2])))
             start_network(hub)
-            hub.ok("providers", "create", "other", "--kubeconfig", str(kube.kubeconfig), "--namespace", namespace)
+            options = ("--namespace", namespace, "--config-value", f"storage_class={kube.create_volumes(4)}")
+            hub.ok("providers", "create", "other", "--kubeconfig", str(kube.kubeconfig), *options)
         yield hub

@@ -56,7 +56,8 @@ def test_names_are_valid_and_distinct(owner: str, first: str, second: str) -> No
     ("fields", "named"),
     [
         ({"user": "postgres"}, "user postgres"),
-        ({"volumes": (Volume(name="site", path="/site", seed="directory"),)}, "volume at /site"),
+        ({"volumes": (Volume(name="site", path="/site", seed="directory", concurrent=True),)}, "volume at /site"),
+        ({"volumes": (Volume(name="db", path="/a.db", seed="file"),)}, "volume at /a.db"),
         ({"files": (ContainerFile(name="key", path="/key", uid=5),)}, "file /key"),
         ({"container": ContainerOptions(stop_signal="SIGINT")}, "stop_signal"),
         ({"container": ContainerOptions(groups=("audio",))}, "group audio"),
