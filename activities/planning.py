@@ -334,74 +334,31 @@ class PlanningActivities:
         filled: Collection[str],
     ) -> Plan:
         """Plan without reserving capacity. The volumes of the components `filled` get their old instances' files."""
-        revision = target.revision
-        request = prepare.request
-        placement, scope = placed.placement, placed.scope
-        network = await self._plan_network(prepare, revision, placement, snapshot, scope)
-        desired = [
-            DesiredInstance(spec, provider_id, target.builds.get(spec.component))
-            for provider_id, each in network.providers.items()
-            for spec in each.specs
-        ]
-        desired = [await self._omit_needless_build(each, snapshot) for each in rollouts.name_instances(desired)]
-        _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
+        revision, request = target.revision, prepare.request
+        network = await self._plan_network(prepare, revision, placed.placement, snapshot, placed.scope)
+        desired = await self._list_desired_instances(target, network, snapshot, rollouts)
         staging = await rollouts.stage(revision, desired, network)
-        runs_jobs = request.run_jobs and not prepare.compensation
-        state = InstanceDiffInput(
-            desired=desired,
-            actual=staging.exclude_from(invalidate_jobs(revision, snapshot.actual) if runs_jobs else snapshot.actual),
-            edges=revision.edges,
-            old_edges=await self._old_edges(prepare, snapshot),
-            rolling_back=prepare.compensation,
-            last_successful_epoch=snapshot.last_successful_epoch,
-            suspended=snapshot.suspended,
-            reseed=prepare.compensation or prepare.deployment.epoch > snapshot.last_successful_epoch + 1,
-            scope=scope,
-            unreachable=snapshot.unreachable,
-            restart=() if prepare.compensation else list_recreated_components(revision, request),
+        actual = invalidate_jobs(revision, snapshot.actual) if _repeats_jobs(prepare) else snapshot.actual
+        state = await self._build_diff_input(prepare, revision, snapshot, desired, staging.exclude_from(actual))
+        state = replace(
+            state,
+            scope=placed.scope,
             singletons={c.name for c in revision.components if c.singleton} | {*filled},
             force_replace=network.stale_components,
         )
         operations, kept = diff_instances(state)
-        in_scope = {each.spec.component for each in desired if scope is None or each.spec.component in scope}
+        in_scope = {each.spec.component for each in desired if _is_in_scope(each.spec.component, placed)}
         releases = await self._create_release_planner(prepare, revision, snapshot)
         steps, release_notes = releases.select_steps(operations, () if prepare.compensation else in_scope)
         if steps:  # they run before a new instance, so one is needed even if only the command has changed
             operations, kept = diff_instances(replace(state, force_replace={*state.force_replace, *steps}))
-        if request.revision is None and not prepare.compensation:  # only then can the change be planned again
-            modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
-            operations = tuple(add_port_discovery(operations, modes))
-        if not runs_jobs:
-            operations = skip_completed_jobs(
-                operations,
-                request,
-                snapshot.completed_jobs,
-                changed=list_changed_jobs(snapshot.previous, revision),
-                # A move brings the volumes along.
-                required=()
-                if prepare.pins
-                else list_clients_of_empty_databases(revision, operations, snapshot.volumes),
-            )
+        operations = await self._add_port_discovery(prepare, revision, snapshot, operations)
+        operations = _skip_completed_jobs(prepare, revision, snapshot, operations)
         rollout_notes = rollouts.draft(revision, operations, kept, self._clock())
         operations, kept = operations + staging.operations, kept + staging.kept
-        if isinstance(self._images, ImageAccess) and not prepare.compensation:
-            project = await get_app_project(self._store, request.app)
-            await check_image_access(operations, snapshot.actual, self._images, project)
-        engines = self._images if isinstance(self._images, BuildEngines) else None
-        operations = await plan_builds(operations, self._providers, snapshot.states, engines, snapshot.actual)
-        if not (prepare.compensation or request.cause in _CAUSES_WITHOUT_NEW_IMAGES):
-            selected = [c for c in revision.components if scope is None or c.name in scope]
-            architectures = {snapshot.states[id].info.architecture for id in placement.provider_ids}
-            operations = add_job_builds(operations, selected, target.builds, architectures)
-        builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
-        updated = list_updated_components(snapshot.previous, revision)
-        if request.revision is None and not prepare.compensation:
-            require_deliverable_updates(updated, operations, snapshot.states)
-        moved = {revision.images[component.name] for component in updated}
-        operations = add_image_pull_operations(operations, snapshot.actual, builders, moved)
+        operations = await self._add_image_operations(prepare, target, placed, snapshot, operations)
         operations = network.add_operations(operations, kept, reroutes=staging.is_new)
         operations = add_setup_hints(add_release_steps(operations, revision, steps), revision)
-        clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
         return Plan(
             app=request.app,
             revision=revision.number,
@@ -411,7 +368,7 @@ class PlanningActivities:
             operations=operations,
             kept=kept,
             smoke_tests=select_smoke_tests(request, revision, snapshot.previous, snapshot.problems),
-            placement=placement,
+            placement=placed.placement,
             entry_providers=dict(network.request.entry_providers),
             image_pins={c.name: c.image_pin for c in revision.components if c.image_pin},
             notes=(
@@ -422,22 +379,82 @@ class PlanningActivities:
                 *placed.notes,
                 *network.notes,
                 *rollout_notes,
-                *runtime_detected_value_notes(request.observed),
-                *rollback_override_notes(revision.number, target.deferred_overrides),
-                *rotated_secret_notes(snapshot.previous, revision),
-                *describe_unmatched_bindings(revision),
-                *describe_unrunnable_schedules(revision, placement, snapshot.states),
-                *privilege_notes(revision.components),
-                *describe_clamped_values(revision.components),
-                *downtime_notes(operations, clusters),
-                *port_handover_notes(operations),
-                *unremovable_instance_notes(
-                    (i for i in snapshot.actual if scope is None or i.component in scope), snapshot.unreachable
-                ),
+                *_describe_consequences(request, target, placed, snapshot, operations),
             ),
             warnings=await self._revisions.list_warnings(revision) if prepare.dry_run and not prepare.pins else (),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
+
+    async def _list_desired_instances(
+        self, target: TargetRevision, network: NetworkPlan, snapshot: AppStateSnapshot, rollouts: RolloutPlanner
+    ) -> list[DesiredInstance]:
+        desired = [
+            DesiredInstance(spec, provider_id, target.builds.get(spec.component))
+            for provider_id, each in network.providers.items()
+            for spec in each.specs
+        ]
+        desired = [await self._omit_needless_build(each, snapshot) for each in rollouts.name_instances(desired)]
+        _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
+        return desired
+
+    async def _build_diff_input(
+        self,
+        prepare: PrepareChangeInput,
+        revision: Revision,
+        snapshot: AppStateSnapshot,
+        desired: Sequence[DesiredInstance],
+        actual: Sequence[Instance],
+    ) -> InstanceDiffInput:
+        return InstanceDiffInput(
+            desired=desired,
+            actual=actual,
+            edges=revision.edges,
+            old_edges=await self._old_edges(prepare, snapshot),
+            rolling_back=prepare.compensation,
+            last_successful_epoch=snapshot.last_successful_epoch,
+            suspended=snapshot.suspended,
+            reseed=prepare.compensation or prepare.deployment.epoch > snapshot.last_successful_epoch + 1,
+            unreachable=snapshot.unreachable,
+            restart=() if prepare.compensation else list_recreated_components(revision, prepare.request),
+        )
+
+    async def _add_port_discovery(
+        self,
+        prepare: PrepareChangeInput,
+        revision: Revision,
+        snapshot: AppStateSnapshot,
+        operations: tuple[Operation, ...],
+    ) -> tuple[Operation, ...]:
+        if prepare.request.revision is not None or prepare.compensation:  # the change could not be planned again
+            return operations
+        modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
+        return tuple(add_port_discovery(operations, modes))
+
+    async def _add_image_operations(
+        self,
+        prepare: PrepareChangeInput,
+        target: TargetRevision,
+        placed: PlacementResult,
+        snapshot: AppStateSnapshot,
+        operations: tuple[Operation, ...],
+    ) -> tuple[Operation, ...]:
+        """Check that the images can reach their providers, and add the builds and pulls."""
+        request, revision = prepare.request, target.revision
+        if isinstance(self._images, ImageAccess) and not prepare.compensation:
+            project = await get_app_project(self._store, request.app)
+            await check_image_access(operations, snapshot.actual, self._images, project)
+        engines = self._images if isinstance(self._images, BuildEngines) else None
+        operations = await plan_builds(operations, self._providers, snapshot.states, engines, snapshot.actual)
+        if not (prepare.compensation or request.cause in _CAUSES_WITHOUT_NEW_IMAGES):
+            selected = [c for c in revision.components if _is_in_scope(c.name, placed)]
+            architectures = {snapshot.states[id].info.architecture for id in placed.placement.provider_ids}
+            operations = add_job_builds(operations, selected, target.builds, architectures)
+        builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
+        updated = list_updated_components(snapshot.previous, revision)
+        if request.revision is None and not prepare.compensation:
+            require_deliverable_updates(updated, operations, snapshot.states)
+        moved = {revision.images[component.name] for component in updated}
+        return add_image_pull_operations(operations, snapshot.actual, builders, moved)
 
     async def _create_release_planner(
         self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot
@@ -615,6 +632,52 @@ class PlanningActivities:
         leases = await self._store.ledger.reserve(reservations, limits, cpu_limited)
         fault_injection.crash_if_fault_armed("capacity.reserved")
         return leases
+
+
+def _is_in_scope(component: str, placed: PlacementResult) -> bool:
+    return placed.scope is None or component in placed.scope
+
+
+def _repeats_jobs(prepare: PrepareChangeInput) -> bool:
+    return prepare.request.run_jobs and not prepare.compensation
+
+
+def _skip_completed_jobs(
+    prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot, operations: tuple[Operation, ...]
+) -> tuple[Operation, ...]:
+    if _repeats_jobs(prepare):
+        return operations
+    # A move brings the volumes along.
+    required = () if prepare.pins else list_clients_of_empty_databases(revision, operations, snapshot.volumes)
+    changed = list_changed_jobs(snapshot.previous, revision)
+    return skip_completed_jobs(
+        operations, prepare.request, snapshot.completed_jobs, changed=changed, required=required
+    )
+
+
+def _describe_consequences(
+    request: ChangeRequest,
+    target: TargetRevision,
+    placed: PlacementResult,
+    snapshot: AppStateSnapshot,
+    operations: Sequence[Operation],
+) -> tuple[str, ...]:
+    """Return the notes that follow from the revision and the final operations."""
+    revision = target.revision
+    clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
+    in_scope = (each for each in snapshot.actual if _is_in_scope(each.component, placed))
+    return (
+        *runtime_detected_value_notes(request.observed),
+        *rollback_override_notes(revision.number, target.deferred_overrides),
+        *rotated_secret_notes(snapshot.previous, revision),
+        *describe_unmatched_bindings(revision),
+        *describe_unrunnable_schedules(revision, placed.placement, snapshot.states),
+        *privilege_notes(revision.components),
+        *describe_clamped_values(revision.components),
+        *downtime_notes(operations, clusters),
+        *port_handover_notes(operations),
+        *unremovable_instance_notes(in_scope, snapshot.unreachable),
+    )
 
 
 def _awaits_settings(prepare: PrepareChangeInput, settings: SettingsPlan) -> bool:
