@@ -9,7 +9,13 @@ from activities.instance_locks import InstanceLocks
 from iarnet.apps.recreation.recreator import needs_recreation
 from iarnet.data.backups.bound_resources import describe_kept_resources
 from iarnet.data.backups.inventory import load_data_instances
-from iarnet.data.backups.newer_jobs import PendingRelease, find_pending_release, list_data_users, list_newer_jobs
+from iarnet.data.backups.newer_jobs import (
+    PendingRelease,
+    describe_older_code,
+    find_pending_release,
+    list_data_users,
+    list_newer_jobs,
+)
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.records import finish_restore
 from iarnet.data.backups.restore_plan import match_parts, plan_safety_backup, plan_start, require_same_data_directory
@@ -62,6 +68,7 @@ class RestoreActivities:
         deployment = await plan_start(self._store, self._catalog, backup, request) if in_place else None
         kept = await describe_kept_resources(self._store, backup, request) if in_place else ()
         newer = await list_newer_jobs(self._store, backup) if in_place and backup.app == request.app else []
+        older = await describe_older_code(self._store, backup) if in_place and backup.app == request.app else []
         pending = await self._list_pending_releases(backup, request.app) if in_place else []
         # Only the restored application is started, and a change would end a rollout.
         due = {p.app: p for p in pending if (p.is_running or p.app == request.app) and not p.has_rollout}
@@ -73,7 +80,12 @@ class RestoreActivities:
             app=request.app,
             verify_only=request.verify_only,
             starts_app=is_missing or deployment is not None,
-            notes=(*kept, *(each.note for each in newer), *(p.describe(will_run=p.app in due) for p in pending)),
+            notes=(
+                *kept,
+                *older,
+                *(each.note for each in newer),
+                *(p.describe(will_run=p.app in due) for p in pending),
+            ),
             safety_backup=request.safety_backup,
             allow_damaged=request.allow_damaged,
             step="deploying" if is_missing or deployment else "verifying",

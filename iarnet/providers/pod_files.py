@@ -1,4 +1,4 @@
-"""Listing and export of the files that a running pod has written, with its image's own programs (decision 0295).
+"""Listing and export of the files that a running pod has written, with its image's own programs (decision 0293).
 
 Kubernetes has no API for them, and deletes them when the container stops.
 """

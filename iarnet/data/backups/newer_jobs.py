@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from iarnet.data.resources.changes import find_resource_app
 from iarnet.models.app import App, Revision
 from iarnet.models.backup import Backup
+from iarnet.models.volume import build_volume_key
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.completed_jobs import list_changed_jobs
 from iarnet.store.base import Store
@@ -111,6 +112,31 @@ async def find_pending_release(store: Store, backup: Backup, name: str) -> Pendi
         is_running=bool(await store.instances.list(app=name)),
         has_rollout=await store.rollouts.get_open(name) is not None,
     )
+
+
+async def describe_older_code(store: Store, backup: Backup) -> list[str]:
+    """Return a warning if a restore replaces the files that a newer image has delivered to volumes."""
+    app = await find_resource_app(store, backup.app)
+    earlier = await _find_earlier_revision(store, backup, app) if app else None
+    current = await store.revisions.get(app.name, app.revision) if app else None
+    if not (earlier and current):
+        return []
+    keys = {part.volume for part in backup.parts}
+    paths = [
+        f"{volume.path} of {c.name}"
+        for c in current.components
+        for volume in c.volumes
+        if volume.seed == "directory"
+        and build_volume_key(c.name, volume) in keys
+        and current.images[c.name] != earlier.images.get(c.name)
+    ]
+    command = f"iarnet rollback {backup.app} --revision"
+    note = (
+        f"Code in {', '.join(paths)}, if there is any, returns to r{earlier.number} with the data. To run "
+        f"r{current.number} on this data, run `{command} r{earlier.number}`, `iarnet backups restore {backup.id}` "
+        f"and `{command} r{current.number} --run-jobs`."
+    )
+    return [note] if paths else []
 
 
 async def _find_jobs(store: Store, backup: Backup, name: str) -> NewerJobs | None:

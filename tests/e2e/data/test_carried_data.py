@@ -11,6 +11,7 @@ import httpx
 import pytest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
+from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import ClusterNode
 from tests.support.node.harness import NodeProcess, run_node
@@ -134,6 +135,22 @@ def test_failed_deployment_returns_to_the_old_code_with_the_data(node: NodeProce
     node.ok("volumes", "files", "rm", "-a", app, saved["id"], "--yes")  # as when they expire
     node.ok("apps", "restart", app)
     assert post(node, app, "c") == (["1", "red", True], ["a", "last", "b", "c"])
+
+
+def test_restore_warns_that_it_brings_older_code_back(node: NodeProcess, repositories: Path) -> None:
+    require_restic()
+    app, source = f"older-{node.name}", repository(repositories / "older", **FILES)
+    node.ok("deploy", source.url, "--name", app, "--set", "web.volumes.app=/app")
+    backup = node.ok("--json", "backups", "create", app).json["id"]
+    post(node, app, "a")
+    source.write("version.py", 'VERSION = "two"\n').commit()
+    node.ok("deploy", app)
+    [note] = node.ok("--json", "backups", "restore", backup, "--yes").json["notes"]
+    assert post(node, app, "b")[0][0] == "1"
+    for command in map(shlex.split, re.findall(r"`iarnet ([^`]*)`", note)):
+        node.ok(*command, *(["--yes"] if "restore" in command else []))
+    code, notes = post(node, app, "c")
+    assert (code[0], notes) == ("two", ["last", "c"])
 
 
 def test_restart_and_stop_keep_the_data_of_a_single_replica(node: NodeProcess, repositories: Path) -> None:
