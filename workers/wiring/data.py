@@ -96,6 +96,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
             *(backups.begin_backup, backups.finish_backup, backups.expire_backups),
             *(backups.plan_scheduled_backup, backups.plan_scheduled_verification, backups.report_missed_backup),
             *(restores.begin_restore, restores.begin_safety_backup, restores.finish_restore),
+            restores.plan_client_release,
             *(resources.plan_resource, resources.save_resource_settings, resources.require_intact_volumes),
             *(resources.plan_resource_upgrade, resources.begin_resource_upgrade, resources.save_upgrade_backup),
             *(resources.deploy_plugin_resource, resources.delete_plugin_resource, resources.begin_resource_deletion),

@@ -93,7 +93,7 @@ def post_inside(hub: ClusterNode, app: str, text: str) -> Any:
     """Like `post`, from within the instance."""
     script = "import sys, urllib.request as r; print(r.urlopen(sys.argv[1], b'').read().decode())"
     url = f"http://127.0.0.1:8000/{text}"
-    state = json.loads(hub.ok("exec", "-a", app, "web", "--", "python", "-c", script, url).out)
+    state = json.loads(hub.ok("exec", "-a", app, "api", "--", "python", "-c", script, url).out)
     assert state["uploads"] == sorted(state["notes"])
     return state["code"], state["notes"]
 
@@ -140,7 +140,7 @@ def test_failed_deployment_returns_to_the_old_code_with_the_data(node: NodeProce
 def test_restore_warns_that_it_brings_older_code_back(node: NodeProcess, repositories: Path) -> None:
     require_restic()
     app, source = f"older-{node.name}", repository(repositories / "older", **FILES)
-    node.ok("deploy", source.url, "--name", app, "--set", "web.volumes.app=/app")
+    node.ok("deploy", source.url, "--name", app, "--set", "api.volumes.app=/app")
     backup = node.ok("--json", "backups", "create", app).json["id"]
     post(node, app, "a")
     source.write("version.py", 'VERSION = "two"\n').commit()
@@ -174,7 +174,7 @@ def test_restart_and_stop_keep_the_data_of_a_single_replica(node: NodeProcess, r
 
 def test_data_in_a_pod_survives_commits_and_a_rollback(hub: ClusterNode, tmp_path: Path) -> None:
     source = repository(tmp_path / "pod", **FILES)
-    hub.ok("deploy", source.url, "--name", "pod", "--set", "web.placement.provider=other")
+    hub.ok("deploy", source.url, "--name", "pod", "--set", "api.placement.provider=other")
     post_inside(hub, "pod", "a")
     source.write("version.py", 'VERSION = "two"\n').commit()
     note = "keeps its data in /app/notes, /app/public/uploads, which moves into a volume at /app"
@@ -193,11 +193,11 @@ def test_data_in_a_pod_survives_commits_and_a_rollback(hub: ClusterNode, tmp_pat
 
 def test_component_with_carried_data_moves_to_kubernetes(hub: ClusterNode, tmp_path: Path) -> None:
     source = repository(tmp_path / "moved", **FILES)
-    hub.ok("deploy", source.url, "--name", "moved", "--set", "web.placement.provider=local-docker")
+    hub.ok("deploy", source.url, "--name", "moved", "--set", "api.placement.provider=local-docker")
     post_inside(hub, "moved", "a")
     source.write("version.py", 'VERSION = "two"\n').commit()
-    hub.ok("deploy", "moved", "--set", "web.placement.provider=")
-    hub.ok("apps", "move", "-a", "moved", "web", "--to", "other")
+    hub.ok("deploy", "moved", "--set", "api.placement.provider=")
+    hub.ok("apps", "move", "-a", "moved", "api", "--to", "other")
     source.write("version.py", 'VERSION = "three"\n').commit()
     hub.ok("deploy", "moved")
     assert post_inside(hub, "moved", "b") == (["three", "red", True], ["a", "last", "b"])
