@@ -85,7 +85,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
 def hub(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterNode]:
     """A node with a Docker engine, and a Kubernetes cluster named `other`."""
     request.getfixturevalue("kubernetes_cluster").push_image(HELPER_IMAGE)
-    with run_with_provider(request, "kubernetes", tmp_path_factory.mktemp("hub") / "nodes") as made:
+    with run_with_provider(request, "kubernetes", tmp_path_factory.mktemp("hub") / "nodes", HELPER_IMAGE) as made:
         yield made
 
 

@@ -21,13 +21,13 @@ _IMAGES = (IMAGE, DEFAULT_BASE_IMAGE)
 
 @contextmanager
 def run_with_provider(
-    request: pytest.FixtureRequest, kind: OtherProvider, directory: Path, **settings: str
+    request: pytest.FixtureRequest, kind: OtherProvider, directory: Path, *images: str, **settings: str
 ) -> Iterator[ClusterNode]:
-    """Start the node. Both of its providers can run BusyBox."""
+    """Start the node. Both of its providers can run BusyBox, and its own engine also has `images`."""
     with ExitStack() as stack:
         if kind == "peer":
             cluster = stack.enter_context(create_cluster(directory))
-            hub = cluster.add_node_with_engine(None, _IMAGES, **settings)
+            hub = cluster.add_node_with_engine(None, (*_IMAGES, *images), **settings)
             peer = cluster.add_node_with_engine(None, _IMAGES, IARNET_SHARING__IMAGES=IMAGE)
             peer.name = "other"
             start_network(hub, peer)
@@ -38,7 +38,9 @@ def run_with_provider(
             namespace = kube.create_namespace()
             kube.push_image(IMAGE)
             cluster = stack.enter_context(create_cluster(directory))
-            hub = cluster.add_node_with_engine(None, _IMAGES, IARNET_BUILDS__REGISTRY=kube.registry, **settings)
+            hub = cluster.add_node_with_engine(
+                None, (*_IMAGES, *images), IARNET_BUILDS__REGISTRY=kube.registry, **settings
+            )
             stack.enter_context(link_hosts(kube, hub.host))
             stack.enter_context(forward_loopback_port(hub.host, int(kube.registry.rpartition(":")[2])))
             start_network(hub)
