@@ -161,7 +161,7 @@ async def _find_earlier_revision(store: Store, backup: Backup, app: App) -> Revi
 
 
 def _describe_release(revision: Revision, name: str) -> tuple[object, ...]:
-    """Return what determines the schema that a component's release phase creates, or `()` if it runs nothing."""
+    """Return the image and the commands of a component's release phase, or `()` if it runs nothing."""
     if not ((component := revision.get_component(name)) and component.replicas):
         return ()
     release = component.release

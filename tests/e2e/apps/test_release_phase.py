@@ -159,16 +159,16 @@ def test_restore_of_an_older_backup_is_migrated_and_keeps_the_signing_key(
     running: NodeProcess, repositories: Path
 ) -> None:
     def read(*pages: str) -> list[str]:
-        return [HTTP.get(f"{running.address('diary', 'web')}/{page}").text for page in pages]
+        return [HTTP.get(f"{running.address('logbook-old', 'web')}/{page}").text for page in pages]
 
     require_restic()
-    source = create_django_project(repositories / "diary")
-    running.ok("deploy", source.url, "--name", "diary", "--set", "web.stop_grace_period=0s")
+    source = create_django_project(repositories / "logbook-old")
+    running.ok("deploy", source.url, "--name", "logbook-old", "--set", "web.stop_grace_period=0s")
     [key] = read("key")
     assert len(key) >= 32
-    backup = running.ok("--json", "backups", "create", "diary").json["id"]
+    backup = running.ok("--json", "backups", "create", "logbook-old").json["id"]
     source.write("lab/migrations/__init__.py", "").write("lab/migrations/0001_notes.py", _NOTES_MIGRATION).commit()
-    running.ok("deploy", "diary")
+    running.ok("deploy", "logbook-old")
     assert read("runs", "notes") == ["2", "True"]
 
     restored = running.ok("backups", "restore", backup, "--yes")
@@ -178,7 +178,7 @@ def test_restore_of_an_older_backup_is_migrated_and_keeps_the_signing_key(
     running.ok("backups", "restore", backup, "--yes")
     assert read("runs", "notes", "key") == ["1", "False", key]
 
-    running.ok("apps", "rm", "diary", "--delete-data", "--yes")
+    running.ok("apps", "rm", "logbook-old", "--delete-data", "--yes")
     running.ok("backups", "restore", backup, "--yes")
     assert read("runs", "key") == ["1", key]
 
@@ -188,18 +188,18 @@ def test_restore_of_a_resource_runs_the_release_command_of_its_client(
     running: NodeProcess, repositories: Path
 ) -> None:
     def redis(*words: str) -> str:
-        return running.ok("exec", "-a", "tally", "web", "--", "sh", "-c", " ".join((client, *words))).out.strip()
+        return running.ok("exec", "-a", "counting", "web", "--", "sh", "-c", " ".join((client, *words))).out.strip()
 
     require_restic()
     client = 'redis-cli --no-auth-warning -u "$REDIS_URL"'
-    source = application(repositories / "tally", worker("web", image="redis:7", stop_grace_period="0s"))
-    running.ok("deploy", source.url, "--name", "tally")
+    source = application(repositories / "counting", worker("web", image="redis:7", stop_grace_period="0s"))
+    running.ok("deploy", source.url, "--name", "counting")
     running.ok("resources", "create", "redis", "tallies")
-    running.ok("resources", "bind", "-a", "tally", "tallies")
+    running.ok("resources", "bind", "-a", "counting", "tallies")
     redis("set runs 10")
     backup = running.ok("--json", "backups", "create", "tallies").json["id"]
     redis("set runs 20")
-    running.ok("deploy", "tally", "--set", f"web.release_command={client} incr runs")
+    running.ok("deploy", "counting", "--set", f"web.release_command={client} incr runs")
     assert redis("get runs") == "21"
     running.ok("backups", "restore", backup, "--yes")
     assert redis("get runs") == "11"

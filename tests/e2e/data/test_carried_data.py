@@ -192,26 +192,28 @@ def test_data_in_a_pod_survives_commits_and_a_rollback(hub: ClusterNode, tmp_pat
 
 
 def test_component_with_carried_data_moves_to_kubernetes(hub: ClusterNode, tmp_path: Path) -> None:
-    source = repository(tmp_path / "moved", **FILES)
-    hub.ok("deploy", source.url, "--name", "moved", "--set", "api.placement.provider=local-docker")
-    post_inside(hub, "moved", "a")
+    source = repository(tmp_path / "emigrant", **FILES)
+    hub.ok("deploy", source.url, "--name", "emigrant", "--set", "api.placement.provider=local-docker")
+    post_inside(hub, "emigrant", "a")
     source.write("version.py", 'VERSION = "two"\n').commit()
-    hub.ok("deploy", "moved", "--set", "api.placement.provider=")
-    hub.ok("apps", "move", "-a", "moved", "api", "--to", "other")
+    hub.ok("deploy", "emigrant", "--set", "api.placement.provider=")
+    hub.ok("apps", "move", "-a", "emigrant", "api", "--to", "other")
     source.write("version.py", 'VERSION = "three"\n').commit()
-    hub.ok("deploy", "moved")
-    assert post_inside(hub, "moved", "b") == (["three", "red", True], ["a", "last", "b"])
-    assert "other" in hub.ok("status", "moved").out
+    hub.ok("deploy", "emigrant")
+    assert post_inside(hub, "emigrant", "b") == (["three", "red", True], ["a", "last", "b"])
+    assert "other" in hub.ok("status", "emigrant").out
 
 
 def test_printed_command_keeps_the_other_files_of_a_pod(hub: ClusterNode, tmp_path: Path) -> None:
     def run(script: str) -> list[str]:
-        return hub.ok("exec", "-a", "reports", "main", "--", "sh", "-c", script).out.split()
+        return hub.ok("exec", "-a", "printouts", "main", "--", "sh", "-c", script).out.split()
 
-    source = application(tmp_path / "reports", worker("main", placement="{provider: other}", stop_grace_period="0s"))
-    hub.ok("deploy", source.url, "--name", "reports")
+    source = application(
+        tmp_path / "printouts", worker("main", placement="{provider: other}", stop_grace_period="0s")
+    )
+    hub.ok("deploy", source.url, "--name", "printouts")
     run("mkdir -p /srv/reports; echo a > /srv/reports/a")
-    result = hub.ok("apps", "restart", "reports").out
+    result = hub.ok("apps", "restart", "printouts").out
     run("mkdir -p /srv/reports; echo b > /srv/reports/b")
     hub.ok(*shlex.split(re.findall(r"`iarnet (volumes create [^`]*)`", result)[0]))
     assert run("cat /srv/reports/a /srv/reports/b") == ["a", "b"]
