@@ -1,6 +1,7 @@
 """The only client that starts workflows under an application's lock, and their preconditions (decision 0255)."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -37,6 +38,10 @@ _AUTOMATIC_REQUEST = {
 }
 
 
+RequireMajority = Callable[[str], Awaitable[None]]
+"""Raises `Conflict` if the standby of the named application may have replaced this node as its controller."""
+
+
 @dataclass(frozen=True)
 class ChangeStarter:
     """Starts changes. It has no state of its own. `node` is the initial node attribute of their runs."""
@@ -47,6 +52,7 @@ class ChangeStarter:
     clock: Clock
     task_queue: str = SHARED_TASK_QUEUE
     node: str = ""
+    require_majority: RequireMajority | None = None
 
     async def start(
         self,
@@ -66,10 +72,10 @@ class ChangeStarter:
 
         Raises:
             ChangeInProgress: The lock is held. Its location is `WORKFLOW_ID/RUN_ID` of the holder.
-            IarnetError: As `check_automatic_change`, if the initiator is the system.
+            IarnetError: As `check_automatic_change` and `require_majority`, if the initiator is the system.
         """
         if initiator == "system":
-            await check_automatic_change(self.store, self.providers, app, self.clock, is_stop=cause == "stop")
+            await self._check_automatic_change(app, is_stop=cause == "stop")
             if isinstance(request, ChangeRequest):
                 request = request.model_copy(update=_AUTOMATIC_REQUEST)
         policy = WorkflowIDConflictPolicy.FAIL
@@ -151,9 +157,9 @@ class ChangeStarter:
         return await self.converge(ChangeRequest(app=app, cause="stop", fetch=False), on_conflict="preempt")
 
     async def may_change(self, app: str) -> bool:
-        """Return whether `check_automatic_change` passes."""
+        """Return whether the node may change an application by itself."""
         with suppress(Conflict, ProviderError):
-            await check_automatic_change(self.store, self.providers, app, self.clock)
+            await self._check_automatic_change(app)
             return True
         return False
 
@@ -165,6 +171,11 @@ class ChangeStarter:
         """Return whether the application's latest change was started with this `requester`."""
         latest = await describe_run(self.client, change_workflow_id(app))
         return latest is not None and await latest.memo_value(_REQUESTER_MEMO_KEY, "") == requester
+
+    async def _check_automatic_change(self, app: str, *, is_stop: bool = False) -> None:
+        if self.require_majority:
+            await self.require_majority(app)
+        await check_automatic_change(self.store, self.providers, app, self.clock, is_stop=is_stop)
 
     async def _is_preemptible(self, app: str) -> bool:
         holder = await describe_run(self.client, change_workflow_id(app))

@@ -50,6 +50,7 @@ from iarnet.traffic.published_ports import (
 )
 
 _CERTIFICATE_WAIT_S = 10.0
+_REPLICATION_WAIT_S = 3.0
 _REFUSAL_CODES = (QuotaExceeded.__name__, RolloutRefused.__name__)
 
 
@@ -61,6 +62,7 @@ class DeploymentRecordActivities:
         on_domain_removed: Called with each domain of a deleted application.
         gateway: Queried for the ports that it failed to bind.
         diagnose: Returns the problems in the log of a failed instance.
+        replicate: Sends the state of the named application to the nodes that could adopt it.
     """
 
     def __init__(
@@ -72,7 +74,9 @@ class DeploymentRecordActivities:
         gateway: Gateway | None = None,
         base_domain: BaseDomain | None = None,
         diagnose: Callable[[Revision, DeploymentFailure], tuple[Problem, ...]] = lambda *_: (),
+        replicate: Callable[[str], Awaitable[None]] | None = None,
     ) -> None:
+        self._replicate = replicate
         self._diagnose = diagnose
         self._default_domains = DefaultDomains(store, on_domain_removed, base_domain)
         self._store = store
@@ -162,6 +166,7 @@ class DeploymentRecordActivities:
         fault_injection.crash_if_fault_armed("deployment.finished")
         if app_exists:
             await self._release_unused(finish, running)
+            await self._wait_for_standby(finish)
         if is_deleted:
             fault_injection.crash_if_fault_armed("app.deleted")
             for domain in domains:
@@ -191,6 +196,15 @@ class DeploymentRecordActivities:
             problems=problems,
             rollout=rollout,
         )
+
+    async def _wait_for_standby(self, finish: FinishChangeInput) -> None:
+        """Give the standby a moment to receive the change, so that it does not undo one that was reported as done."""
+        app = await self._store.apps.get(finish.deployment.app)
+        revision = await self._store.revisions.get(app.name, app.revision) if self._replicate else None
+        if self._replicate and revision and revision.witnesses:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_REPLICATION_WAIT_S):
+                    await self._replicate(app.name)
 
     async def _record_problems(self, finish: FinishChangeInput, running: list[Instance]) -> tuple[Problem, ...]:
         """Store the result of a successful deployment's smoke test, and return all of the application's problems."""

@@ -179,6 +179,12 @@ class RecoveryActivities:
                 app = await self._store.apps.get(spec.app)
                 if app.status != "deploying" or await self._has_seeding_successor(spec):
                     raise
+                # A previous controller may have removed it in order to start it elsewhere.
+                if any(
+                    e.is_adopted_here and e.claim.epoch > spec.epoch
+                    for e in await self._store.controls.list(app.name)
+                ):
+                    raise
                 if any(
                     spec.can_mount(r.key)
                     for r in select_unconfirmed_volumes(await self._store.volumes.list(spec.app))

@@ -56,6 +56,7 @@ from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.retention import RetentionPolicy
 from iarnet.models.traffic import is_served_natively
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
+from iarnet.monitoring.failure_points import load_failure_points
 from iarnet.planning.completed_jobs import (
     describe_skipped_jobs,
     invalidate_jobs,
@@ -182,6 +183,7 @@ class PlanningActivities:
                     if record := find_needed_volume(unconfirmed, target.revision.components):
                         raise build_unconfirmed_volume_error(record)
                     target, plan, carried = await self._plan_with_data(prepare, target, snapshot, rollouts)
+                    plan = await self._add_failure_points(plan, target.revision)
                     plan = await self._reserve_capacity(prepare, plan, snapshot)
                 else:
                     plan, carried = await self._plan_teardown(prepare, snapshot), CarriedData()
@@ -315,6 +317,12 @@ class PlanningActivities:
         if carried.components or carried.directories:
             target, plan = await plan_target(target, {*prepare.request.restore_files, *carried.directories})
         return target, plan, carried
+
+    async def _add_failure_points(self, plan: Plan, revision: Revision) -> Plan:
+        placed = ((each.component, id) for each in plan.placement.assignments for id in each.provider_ids)
+        points = await load_failure_points(self._store, self._node, revision, placed)
+        notes = (f"{WARNING_PREFIX}single point of failure: {each.message} {each.remedy}" for each in points)
+        return plan.model_copy(update={"notes": (*plan.notes, *notes)})
 
     async def _reserve_capacity(self, prepare: PrepareChangeInput, plan: Plan, snapshot: AppStateSnapshot) -> Plan:
         reservations = deployment_leases(plan.operations, prepare.deployment.epoch, snapshot.states)

@@ -9,7 +9,7 @@ from temporalio.client import Client, WorkflowQueryFailedError
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.change_starter import ChangeStarter
+from activities.change_starter import ChangeStarter, RequireMajority
 from activities.heartbeat import auto_heartbeat
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE
@@ -46,13 +46,14 @@ class WatchActivities:
         monitors: ProviderEventSource,
         client: Client,
         clock: Clock,
+        require_majority: RequireMajority | None = None,
     ) -> None:
         self._store = store
         self._providers = providers
         self._monitors = monitors
         self._client = client
         self._clock = clock
-        self.changes = ChangeStarter(client, store, providers, clock)
+        self.changes = ChangeStarter(client, store, providers, clock, require_majority=require_majority)
 
     @activity.defn
     async def follow_provider(self, request: FollowProviderInput) -> None:

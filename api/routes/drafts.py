@@ -197,6 +197,9 @@ async def _export_settings(context: ApiContext, principal: Principal, app: str) 
         action = _READ_ACTIONS.get(key.partition(".")[0], "app.read")
         authorize(principal, action, Resource(kind="app", name=app, project=project))
     content, notes = export_settings(configuration)
+    base = await context.store.apps.get(link.base if link and link.parent else app)
+    if (revision := await context.store.revisions.get(base.name, base.revision)) and revision.high_availability:
+        content = f"high_availability: true\n{content}"
     for name in configuration.resources:
         if any(each.enabled for each in await context.store.backup_policies.list_schedules(app=name)):
             command = f"iarnet backups schedules set {name}"

@@ -35,7 +35,7 @@ SecretName = Annotated[
 OverrideKey = Annotated[
     str,
     StringConstraints(
-        pattern=r"^\*\.rollout\.[a-z_]{1,40}$|^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?"
+        pattern=r"^\*\.(rollout\.[a-z_]{1,40}|high_availability)$|^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?"
         r"\.(env\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|file\.[A-Za-z0-9][A-Za-z0-9_.-]{0,127}|"
         r"build\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|"
         r"volumes\.[a-z0-9][a-z0-9_-]{0,62}|"

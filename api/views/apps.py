@@ -26,6 +26,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
+from iarnet.monitoring.failure_points import load_failure_points
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
 from iarnet.planning.instance_problems import list_app_problems
@@ -98,6 +99,7 @@ class AppView(Value):
     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
+    `single_points_of_failure` is empty in lists, and for an application without `high_availability`.
     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
     """
 
@@ -116,6 +118,7 @@ class AppView(Value):
     deployment: Deployment | None = None
     last_deployed_at: Timestamp | None = None
     problems: tuple[Problem, ...] = ()
+    single_points_of_failure: tuple[Problem, ...] = ()
     warnings: tuple[AnalysisWarning, ...] = ()
     traffic: AppTraffic | None = None
     is_node_overloaded: bool = False
@@ -159,7 +162,11 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
     components = (
         each.model_copy(update={"storage_bytes": storage.get((name, each.name))}) for each in view.components
     )
-    return view.model_copy(update={"components": tuple(components)})
+    points: list[Problem] = []
+    if found.revision and found.app.revision and found.app.status != "stopped":
+        running = ((i.component, i.provider_id) for i in found.instances if i.state == "running")
+        points = await load_failure_points(store, context.node, found.revision, running)
+    return view.model_copy(update={"components": tuple(components), "single_points_of_failure": tuple(points)})
 
 
 async def load_app_views(store: Store, apps: Sequence[App]) -> list[AppView]:

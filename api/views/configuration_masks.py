@@ -21,7 +21,7 @@ _VISIBLE_COMPONENT_FIELDS = frozenset(
         "memory_burst",
     }
 )
-_VISIBLE_CHANGES = _VISIBLE_COMPONENT_FIELDS | {"", "commit", "subdir", "depends_on"}
+_VISIBLE_CHANGES = _VISIBLE_COMPONENT_FIELDS | {"", "commit", "subdir", "high_availability", "depends_on"}
 
 
 def mask_revision(revision: _Revision) -> _Revision:

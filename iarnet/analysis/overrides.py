@@ -66,6 +66,7 @@ from iarnet.models.variables import (
     ALL_COMPONENTS,
     ANALYSIS_SETTINGS,
     GENERATE_VALUE,
+    HIGH_AVAILABILITY_KEY,
     UNSET_VALUE,
     format_variable_key,
     parse_variable_key,
@@ -168,6 +169,17 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     )
     overrides = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
+    parse_high_availability(values)
+
+
+def parse_high_availability(values: Mapping[str, str]) -> bool | None:
+    """Return the override of `high_availability`, or None without one. Raises `InvalidInput`."""
+    try:
+        return _parse_boolean(value) if (value := values.get(HIGH_AVAILABILITY_KEY)) else None
+    except ValueError as error:
+        raise InvalidInput(
+            f"high_availability: {error}", where="high_availability", hint=_INVALID_VALUE_HINT
+        ) from None
 
 
 def parse_capabilities(value: str) -> tuple[str, ...]:
@@ -236,7 +248,7 @@ def _convert_to_server(component: Component, observed: str, *, publish: bool) ->
 
 
 def _select_component_keys(overrides: Mapping[str, str], removed: Collection[str] = ()) -> dict[str, str]:
-    prefixes = (format_variable_key(""), APP_ROLLOUT_PREFIX, *(f"{name}." for name in removed))
+    prefixes = (format_variable_key(""), APP_ROLLOUT_PREFIX, HIGH_AVAILABILITY_KEY, *(f"{name}." for name in removed))
     return {key: value for key, value in overrides.items() if not key.startswith(prefixes)}
 
 

@@ -22,7 +22,8 @@ _SCALE_HINTS = {
 REVISION_PATTERN = r"r?(?P<revision>[0-9]{1,9})"
 _SET_HELP = (
     "Set an override, such as web.replicas=2 or api.env.DEBUG=1. It is stored unencrypted; an empty "
-    "value removes it. Repeatable. KEY is COMPONENT.env.NAME or COMPONENT.FIELD, where FIELD is one "
+    "value removes it. Repeatable. KEY is high_availability, COMPONENT.env.NAME or COMPONENT.FIELD, "
+    "where FIELD is one "
     "of: replicas, singleton, kind, image, command, entrypoint, port, publish, cpu, memory, storage, gpu, user, "
     "bandwidth, working_dir, capabilities, drain_timeout, stop_grace_period, session_affinity, pull_policy, restart, "
     "release_command, setup_command, smoke_test, auto_volumes, "

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from iarnet.cli.arguments import is_app_name, parse_key_values
 from iarnet.cli.session import CliSession
 from iarnet.errors import InvalidInput
+from iarnet.models.variables import HIGH_AVAILABILITY_KEY
 
 _SHORT_KEY = re.compile(r"((?P<component>[a-z0-9-]+)\.)?(?P<name>[A-Za-z_][A-Za-z0-9_]*)")
 _EXAMPLES = {"--set": "web.replicas=2", "--secret": "web.env.TOKEN=name"}
@@ -24,6 +25,8 @@ def parse_overrides(
 
 def _parse_option(session: CliSession, app: str, texts: Sequence[str] | None, option: str) -> dict[str, str]:
     overrides = parse_key_values(texts, option, example=_EXAMPLES[option])
+    if option == "--set" and "high_availability" in overrides:
+        overrides[HIGH_AVAILABILITY_KEY] = overrides.pop("high_availability")
     for key, value in overrides.items():
         if option == "--set" and key.partition(".")[2] == "memory" and re.fullmatch(r"[1-9][0-9]{0,5}", value):
             message = f"`{key}={value}` has no unit and would mean {value} bytes."

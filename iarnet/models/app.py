@@ -75,6 +75,13 @@ class Promotion(Value):
     revision: int = Field(ge=1)
 
 
+class Witness(Value):
+    """A node that serves a highly available application, and has a vote on whether its controller is lost."""
+
+    id: str
+    name: str
+
+
 class Revision(Value):
     """An immutable desired state of an application.
 
@@ -86,6 +93,7 @@ class Revision(Value):
     only in autoscaled replica counts. `bindings` are the resources that are bound to it; their variables are already
     part of `components`. With a `promotion`, its built images come from another environment. `kept_keys` names,
     by component, the variables that keep a public key instead of a generated one, because that key is in use.
+    With `high_availability`, it has `witnesses`, unless it was restored on too few nodes.
     """
 
     app: AppName
@@ -103,6 +111,8 @@ class Revision(Value):
     copy_of: int | None = None
     promotion: Promotion | None = Field(default=None, exclude_if=lambda promotion: promotion is None)
     kept_keys: dict[str, tuple[str, ...]] = Field(default={}, exclude_if=lambda keys: not keys)
+    high_availability: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
+    witnesses: tuple[Witness, ...] = Field(default=(), exclude_if=lambda witnesses: not witnesses)
     created_at: Timestamp
 
     def get_tree(self, component: str) -> str:

@@ -18,6 +18,7 @@ from iarnet.models.volume import VolumeRecord
 
 EXCHANGE_RECORD = "control.exchange"
 LIST_RECORDS = "control.list"
+ASK_WITNESS = "control.witness"
 
 MAX_SEALED_CHARS = 2 * 1024 * 1024
 
@@ -36,6 +37,7 @@ class ControlClaim(Value):
         version: Orders the claims of one controller.
         revision: The revision in the sealed state.
         state_digest: The SHA-256 digest of the sealed state.
+        witness_ids: The witnesses of a highly available application. The admin nodes among them are its standbys.
     """
 
     origin_id: _Name
@@ -49,6 +51,7 @@ class ControlClaim(Value):
     revision: int = Field(default=0, ge=0, le=2**31)
     is_deleted: bool = False
     state_digest: str = Field(default="", max_length=64)
+    witness_ids: tuple[_Name, ...] = Field(default=(), max_length=16)
 
     @property
     def key(self) -> tuple[str, str]:
@@ -96,6 +99,7 @@ class ControlEntry(Value):
         aliases: On an adopter, its IDs of the providers by the names that earlier controllers used.
         missing_secrets: On an adopter, the secrets that were not recovered.
         notes: On an adopter, what else was not recovered.
+        standbys: On the controller, why each running standby could not adopt the application; empty if it could.
     """
 
     record: ControlRecord
@@ -105,6 +109,7 @@ class ControlEntry(Value):
     aliases: dict[str, str] = {}
     missing_secrets: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    standbys: dict[str, str] = {}
 
     @property
     def claim(self) -> ControlClaim:
@@ -122,6 +127,29 @@ class ExchangeResponse(Value):
 
     newer: ControlRecord | None = None
     provider_ids: tuple[str, ...] = Field(default=(), max_length=64)
+
+
+class WitnessQuery(Value):
+    """A question about an application and its controller. With `checks_standby`, the controller asks a standby."""
+
+    origin_id: _Name
+    app: AppName
+    controller_id: _Name
+    checks_standby: bool = False
+
+
+class WitnessReply(Value):
+    """A member's view of an application's control.
+
+    Attributes:
+        sees_controller: Gossip lists the node in the question as running.
+        adoption: The newest record, without its state, if the application was ever adopted.
+        refusal: With `checks_standby`, why the member would not adopt the application; empty if it would.
+    """
+
+    sees_controller: bool
+    adoption: ControlRecord | None = None
+    refusal: str = Field(default="", max_length=2000)
 
 
 class RecordQuery(Value):

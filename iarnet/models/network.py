@@ -96,6 +96,11 @@ class NodeInfo(Value):
     providers: tuple[AdvertisedProvider, ...] = Field(default=(), max_length=MAX_ADVERTISED_PROVIDERS)
 
     @property
+    def is_admin(self) -> bool:
+        """Whether the node is an admin node. Gossip derives a member's mode from its certificate."""
+        return self.mode == "Master"
+
+    @property
     def gpus(self) -> list[Device]:
         """The GPUs that its providers list. Empty if only their number is known, from `resources`."""
         return [device for provider in self.providers for device in provider.devices if device.kind == GPU]

@@ -16,17 +16,26 @@ from iarnet.planning.data_location import find_data_locations
 
 @dataclass(frozen=True)
 class WaitingComponent:
-    """A component that waits for a provider: for its `volume` or, without one, for its `instance` to stop."""
+    """A component that waits for a provider: for its `volume` or, without one, for its `instance` to stop.
+
+    With `node`, it is missing from the provider instead, and waits until that node shows whether it runs there.
+    """
 
     app: str
     component: str
     provider_id: str
     volume: str = ""
     instance: str = ""
+    node: str = ""
 
     @property
     def description(self) -> str:
         """A phrase that says what the component waits for, and how to stop waiting."""
+        if self.node:
+            return (
+                f"{self.component} waits for unreachable node {self.node}, where the previous controller may have "
+                f"started it; to risk a second instance, run `{self._force_command}`"
+            )
         subject = f"has its volume {self.volume}" if self.volume else f"may still run {self.instance}"
         return (
             f"{self.component} waits for unreachable provider {self.provider_id}, which {subject}; to replace it "
@@ -39,6 +48,15 @@ class WaitingComponent:
 
     def to_error(self) -> Conflict:
         """Return the error for a change that cannot proceed without the component."""
+        if self.node:
+            return StopUnconfirmed(
+                f"{self.component} must not run twice, and the previous controller may have started it on node "
+                f"{self.node}, which is unreachable.",
+                where=self.node,
+                component=self.component,
+                hint=f"Restore {self.node}. If it is gone for good, with any data that was moved there, run "
+                f"`iarnet network revoke {self.node}` and `iarnet retry {self.app}`.",
+            )
         if self.volume:
             return VolumeUnavailable(
                 f"The data of {self.component} (volume {self.volume}) is on provider {self.provider_id}, which is "
@@ -90,6 +108,41 @@ def find_waiting_components(
                 WaitingComponent(revision.app, component.name, instance.provider_id, instance=instance.name)
             )
     return waiting
+
+
+@dataclass(frozen=True)
+class Takeover:
+    """What an adopter knows about the components that must not run twice (decision 0297).
+
+    The previous controller may have moved one after its last record. But it removed the old instance first, so an
+    instance that still exists proves that there is no other.
+
+    Attributes:
+        located: The components of which this node has found an instance, or has placed one itself.
+        silent_nodes: The names of the members that cannot show their instances now.
+    """
+
+    located: frozenset[str] = frozenset()
+    silent_nodes: tuple[str, ...] = ()
+
+    def list_unlocated(self, revision: Revision, volumes: Sequence[VolumeRecord]) -> list[Component]:
+        """Return the singletons and the components with data that may run on any member."""
+        return [
+            c
+            for c in revision.components
+            if c.replicas and c.kind != "job" and c.name not in self.located
+            if c.singleton or find_data_locations(c, volumes, (), ())
+        ]
+
+    def find_waiting(
+        self, revision: Revision, instances: Sequence[Instance], volumes: Sequence[VolumeRecord]
+    ) -> list[WaitingComponent]:
+        """Return the components that must not start, because they may run on a silent member."""
+        recorded = {instance.component: instance.provider_id for instance in instances}
+        return [
+            WaitingComponent(revision.app, c.name, recorded.get(c.name, ""), node=self.silent_nodes[0])
+            for c in (self.list_unlocated(revision, volumes) if self.silent_nodes else ())
+        ]
 
 
 def has_successor(instance: Instance, instances: Sequence[Instance]) -> bool:

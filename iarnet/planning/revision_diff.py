@@ -62,7 +62,11 @@ def _describe_change(key: _Key, old: _Setting | None, new: _Setting | None) -> R
 
 
 def _list_settings(revision: Revision) -> Iterator[tuple[_Key, _Setting]]:
-    source = {"commit": revision.commit, "subdir": revision.subdir or None}
+    source = {
+        "commit": revision.commit,
+        "subdir": revision.subdir or None,
+        "high_availability": revision.high_availability or None,
+    }
     for field, setting in _flatten(source | {"env": get_app_variables(revision.settings)}):
         yield ("", field), setting
     for component in revision.components:

@@ -4,17 +4,23 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 
-from temporalio.client import Client
+from temporalio.client import Client, WorkflowFailureError
+from temporalio.common import WorkflowIDConflictPolicy
 from temporalio.service import RPCError, RPCStatusCode
 
+from activities.errors import to_deployment_failure
+from activities.options import SHARED_TASK_QUEUE
 from activities.reconcile import start_reconciliation
-from iarnet.errors import IarnetError, NotFound, ProviderUnavailable
+from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
+from iarnet.federation.adoption.standby import StandbyService
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
+from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.app import AppEvent
 from iarnet.models.change_lock import change_workflow_id
-from iarnet.models.control import ControlClaim
+from iarnet.models.control import AdoptRequest, ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.sharing import Scope
 from iarnet.models.traffic import Service
@@ -44,6 +50,7 @@ class NodeControl:
         )
         self.exchange = RecordExchange(context, publishes=not local.settings.shares_store)
         self.adoption = AdoptionService(context, self.exchange, node=node, owner=local.owner)
+        self.standby = StandbyService(context, self.exchange, self.adoption)
         self._node = node
         self._store = store
         self._providers = local.providers
@@ -51,6 +58,31 @@ class NodeControl:
         self._sharing = sharing
         self._clock = clock
         self._client = client
+
+    async def run_adoption(self, claim: ControlClaim) -> None:
+        """Run `AdoptApp`, or join the running one. Raises `Conflict` with the reason why it has failed."""
+        try:
+            await self._client.execute_workflow(
+                "AdoptApp",
+                AdoptRequest(app=claim.app, node=self._node, origin=claim.origin_id),
+                id=f"adopt.{claim.app}",
+                task_queue=SHARED_TASK_QUEUE,
+                id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
+                static_summary=f"adopt {claim.app} from {claim.controller_name}",
+                memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
+            )
+        except WorkflowFailureError as error:
+            failure = to_deployment_failure(error.cause)
+            raise Conflict(failure.message, where=claim.app, hint=failure.hint) from error
+
+    async def request_healing(self, app: str) -> None:
+        """Signal the health watch, as the return of a provider does."""
+        batch = ProviderEventBatch(provider_id="", cursor=0, status="active")
+        try:
+            await self._client.get_workflow_handle(f"watch.{app}").signal("provider_events", batch)
+        except RPCError as error:
+            if error.status != RPCStatusCode.NOT_FOUND:
+                raise
 
     async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
         """End the application's workflows, lease what runs here to its adopter, and delete its records.

@@ -102,7 +102,8 @@ async def open_node_adapters(
     )
     await groups.table.load()
 
-    watches = WatchActivities(store, providers, monitors, client, clock)
+    control = NodeControl(local, client, sharing, peer_providers)
+    watches = WatchActivities(store, providers, monitors, client, clock, control.standby.require_majority)
     select_node = multi_node_selector(node, store, clock) if settings.shares_store else standalone_node_selector(node)
     return NodeAdapters(
         **vars(local),
@@ -112,7 +113,7 @@ async def open_node_adapters(
         supervisor=_create_provider_supervisor(local, client, monitors),
         peer_providers=peer_providers,
         sharing=sharing,
-        control=NodeControl(local, client, sharing, peer_providers),
+        control=control,
         tasks=tasks,
         groups=groups,
         watches=watches,

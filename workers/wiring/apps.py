@@ -38,6 +38,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
         node.gateway,
         node.settings.default_domains,
         diagnose_failure,
+        node.control.exchange.publish,
     )
     rollouts = RolloutActivities(store, node.gateway, client, clock)
     previews = PreviewActivities(store, node.resource_catalog, clock)

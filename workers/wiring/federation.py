@@ -14,7 +14,7 @@ from workers.wiring.base import Wiring
 
 def wire_federation(node: NodeAdapters) -> Wiring:
     """Wire the lending of providers, groups and adoption."""
-    sharing, exchange = node.sharing, node.control.exchange
+    sharing, exchange, standby = node.sharing, node.control.exchange, node.control.standby
     gateways = BorrowedGateways(sharing.scopes, node.store.traffic, node.gateways)
     return Wiring(
         node_local=[
@@ -23,8 +23,11 @@ def wire_federation(node: NodeAdapters) -> Wiring:
             AdoptionActivities(node.control.adoption).adopt_app,
         ],
         startup={"recovered": sharing.leases.recover},
-        controllers={"network": [exchange.controller, *node.groups.controllers]},
-        peer_methods=[exchange.register, gateways.register, node.groups.register, partial(_offer_providers, node)],
+        controllers={"network": [exchange.controller, standby.controller, *node.groups.controllers]},
+        peer_methods=[
+            *(each.register for each in (exchange, standby, gateways, node.groups)),
+            partial(_offer_providers, node),
+        ],
     )
 
 

@@ -72,4 +72,5 @@ def create_revision_resolver(node: NodeAdapters) -> RevisionResolver:
         analyzer,
         node.providers,
         node.builder,
+        node.control.standby.list_members,
     )

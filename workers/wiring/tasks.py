@@ -31,8 +31,9 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     )
     claims = ClaimController(service, forwarder, settings.tasks.claim_failover_delay_s)
     schedules = create_job_controller(jobs, node.client)
+    ticks = JobActivities(jobs, node.control.standby.require_majority)
     return Wiring(
-        shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, JobActivities(jobs).start_due_runs],
+        shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
         watches=[tasks.run_task_attempt],
         controllers={"recovered": [*dispatcher.controllers, service.controller, claims.controller, schedules]},
     )

@@ -19,7 +19,7 @@ from iarnet.models.resource_binding import BindingOptions
 from iarnet.models.traffic import RouteSpec
 
 FILE_NAMES = ("iarnet.yaml", "iarnet.yml")
-TOP_LEVEL_KEYS = ("version", "rollout", "components", *AppSettings.model_fields)
+TOP_LEVEL_KEYS = ("version", "rollout", "components", "high_availability", *AppSettings.model_fields)
 MAX_ENTRIES = 200
 
 
@@ -30,6 +30,7 @@ class SettingsFile:
     document: YamlNode
     entries: dict[str, Value]
     locations: dict[str, str]
+    high_availability: bool = False
 
 
 def read_settings_file(files: RepoFiles) -> SettingsFile | None:
@@ -49,7 +50,9 @@ def read_settings_file(files: RepoFiles) -> SettingsFile | None:
         settings = AppSettings.model_validate(values)
     except ValidationError as error:
         raise _explain(document, error) from None
-    found = SettingsFile(document, {}, {})
+    if (switch := top.get("high_availability")) and not isinstance(switch.value, bool):
+        raise switch.error("high_availability must be true or false.")
+    found = SettingsFile(document, {}, {}, bool(switch and switch.value))
     for key, position, entry in settings.iterate_entries():
         where = _find_node(document, position).key_where
         if key in found.entries:

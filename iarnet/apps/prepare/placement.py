@@ -98,6 +98,9 @@ class RevisionPlacer:
         snapshot, revision, self._pins = self._snapshot, self._revision, pins or {}
         names = {c.name for c in revision.components if scope is None or c.name in scope}
         found = find_waiting_components(revision, snapshot.actual, snapshot.volumes, self._usable, snapshot.previous)
+        if snapshot.takeover:
+            unlocated = snapshot.takeover.find_waiting(revision, snapshot.actual, snapshot.volumes)
+            found += [each for each in unlocated if all(each.component != other.component for other in found)]
         waiting = [each for each in found if each.component in names]
         if not waiting or self._request.force:
             placement, notes = self._place(names, ())
@@ -254,4 +257,5 @@ def _describe_workload(revision: Revision, name: str) -> tuple[object, ...]:
 
 def _describe_forced_replacement(waiting: WaitingComponent) -> str:
     risk = f"starts without its volume {waiting.volume}" if waiting.volume else "may run twice"
-    return f"{WARNING_PREFIX}{waiting.component} {risk}: it is replaced although {waiting.provider_id} is unreachable"
+    silent = waiting.node or waiting.provider_id
+    return f"{WARNING_PREFIX}{waiting.component} {risk}: it is replaced although {silent} is unreachable"

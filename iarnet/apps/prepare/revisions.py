@@ -12,6 +12,7 @@ from iarnet.apps.environments.addresses import without_fixed_host_ports
 from iarnet.apps.environments.inherited_overrides import copy_inherited_secrets, merge_with_inherited
 from iarnet.apps.environments.promoted_revision import describe_promotion, keep_promoted_images, promote_images
 from iarnet.apps.environments.promotions import load_promoted_revision
+from iarnet.apps.prepare.availability import AvailabilityResolver
 from iarnet.apps.prepare.carried_data import CarriedData
 from iarnet.apps.prepare.image_pins import ImagePinner, assign_build_nonces, list_recreated_components
 from iarnet.apps.prepare.keys import KeyResolver
@@ -31,6 +32,7 @@ from iarnet.models.app import App, AppOverrides, Promotion, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest
+from iarnet.models.network import Peer
 from iarnet.models.plan import PortDiscovery
 from iarnet.models.resource_binding import ResourceBinding
 from iarnet.models.source import IMAGE_URL_PREFIX, SourceSnapshot
@@ -108,7 +110,9 @@ class RevisionResolver:
         analyzer: Analyzer,
         providers: Providers,
         tags: ImageTags | None = None,
+        list_members: Callable[[], Sequence[Peer]] = tuple,
     ) -> None:
+        self._availability = AvailabilityResolver(store, sources, list_members)
         self._pinner = ImagePinner(tags)
         self._volumes = VolumeResolver(store, providers)
         self._keys = KeyResolver(store, secrets, analyzer)
@@ -573,7 +577,8 @@ class RevisionResolver:
         )
         revision = await self._keys.resolve(app, revision, analysis, previous, is_restore=is_restore)
         revision = apply_bindings(revision, bindings)
-        return await self._volumes.assign_keys(revision, previous)
+        revision = await self._volumes.assign_keys(revision, previous)
+        return await self._availability.resolve(app, revision, overridden, previous, is_restore=is_restore)
 
     def _refuse_incomplete(
         self, app: App, analysis: Analysis, overrides: AppOverrides, bindings: Sequence[ResourceBinding]

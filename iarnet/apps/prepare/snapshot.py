@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from iarnet.models.app import JobHistory, Revision
 from iarnet.models.deployment import Deployment
@@ -16,6 +16,8 @@ from iarnet.models.traffic import Route, ServedPort, Service
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_job_instance
+from iarnet.monitoring.waiting_components import load_takeover
+from iarnet.planning.failover import Takeover
 from iarnet.providers.base import Provider, Providers
 from iarnet.providers.egress_rules import is_preview
 from iarnet.scheduling.placement.aliases import list_provider_aliases
@@ -50,6 +52,7 @@ class AppStateSnapshot:
         aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
         completed_jobs: The versions of each job that have run.
         problems: The result of the last smoke test.
+        takeover: For an adopted application, which components are known not to run elsewhere.
     """
 
     states: dict[str, ProviderState]
@@ -72,6 +75,7 @@ class AppStateSnapshot:
     aliases: Mapping[str, str] = field(default_factory=dict)
     completed_jobs: Mapping[str, JobHistory] = field(default_factory=dict)
     problems: tuple[Problem, ...] = ()
+    takeover: Takeover | None = None
 
     @property
     def active(self) -> set[str]:
@@ -125,13 +129,20 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
     reachable = [
         p for p in providers.all() if p.info.id in used & states.keys() and states[p.info.id].status == "active"
     ]
-    actual, previous, last_epoch, endpoints, routes = await asyncio.gather(
+    (actual, existing), previous, last_epoch, endpoints, routes = await asyncio.gather(
         _list_instances(reachable, owner, name, rows),
         store.revisions.get(app.name, app.revision),
         store.deployments.get_last_successful_epoch(name),
         store.traffic.list_endpoints(name),
         store.traffic.list_routes(name),
     )
+    takeover = await load_takeover(store, name, existing) if adoption else None
+    if takeover and previous and takeover.list_unlocated(previous, volumes):
+        # A provider answers only once it refuses the previous controller, so nothing appears there afterward.
+        reachable = [providers.get(id) for id, state in states.items() if state.status == "active"]
+        actual, existing = await _list_instances(reachable, owner, name, rows)
+        takeover = replace(takeover, located=takeover.located | existing)
+        used |= {instance.provider_id for instance in actual}
     specs = await asyncio.gather(*(store.instances.get_spec(instance.name) for instance in actual))
     return AppStateSnapshot(
         states=states,
@@ -150,6 +161,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         used=frozenset(used),
         completed_jobs=app.completed_jobs,
         problems=app.problems,
+        takeover=takeover,
         former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
         aliases=list_provider_aliases([s.info for s in states.values()]) | adoption.aliases if adoption else {},
@@ -169,8 +181,10 @@ async def _load_former_providers(store: Store, deployments: Sequence[Deployment]
 
 async def _list_instances(
     providers: Sequence[Provider], owner: str, app: str, rows: Sequence[Instance]
-) -> list[Instance]:
+) -> tuple[list[Instance], set[str]]:
     """List the instances, from `providers` and from the stored `rows` for the other providers.
+
+    Also return the components of which `providers` have an instance.
 
     Recorded instances that a provider does not have are included, so that the plan deletes their records. They were
     never created because a change was interrupted, or they disappeared, as finished jobs may. They are listed first,
@@ -188,7 +202,8 @@ async def _list_instances(
     lost = {p.info.id: {"state": "lost", "epoch": 0} if p.info.node_id else {"state": "lost"} for p in providers}
     found = [i if (i.name, i.provider_id) in recorded else i.model_copy(update=lost[i.provider_id]) for i in found]
     missing = [row for row in rows if row.provider_id in reachable and (row.name, row.provider_id) not in existing]
-    return [*map(_mark_lost, missing), *found, *(row for row in rows if row.provider_id not in reachable)]
+    elsewhere = (row for row in rows if row.provider_id not in reachable)
+    return [*map(_mark_lost, missing), *found, *elsewhere], {instance.component for instance in found}
 
 
 def _mark_lost(row: Instance) -> Instance:

@@ -133,6 +133,8 @@ def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     _print_components(session, found["components"], usage["instances"])
     _print_domains(session, domains)
     print_problems(session.output, found["problems"])
+    for point in found["single_points_of_failure"]:
+        session.output.print_text(f"Single point of failure: {point['message']} {point['remedy']}", style="yellow")
     _print_warnings(session, found["warnings"])
     _print_missing_backups(session, missing)
     if found["deployment"]:

@@ -109,6 +109,12 @@ class AdoptionService:
             notes=entry.notes,
         )
 
+    async def check_record(self, record: ControlRecord) -> None:
+        """Raise the error with which the adoption of a record's application would be refused."""
+        credentials = self._require_admin()
+        await self._require_free_name(record.claim.app)
+        self._require_healable(open_record(credentials, record), credentials.member.id)
+
     async def _import(
         self, credentials: SealingCredentials, request: AdoptRequest, actor: str, run_id: str
     ) -> ControlEntry:
@@ -134,7 +140,7 @@ class AdoptionService:
             record=sign_record(credentials, claim, state),
             role="controller",
             is_origin=claim.origin_id == member.id,
-            holders=tuple(sorted({each.node_id for each in state.providers} - {member.id})),
+            holders=tuple(sorted({*(each.node_id for each in state.providers), *claim.witness_ids} - {member.id})),
             aliases=state.aliases,
             missing_secrets=tuple(sorted(missing)),
             notes=tuple(_describe_losses(recorded)),

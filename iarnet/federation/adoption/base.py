@@ -26,5 +26,11 @@ class ControlHost(Protocol):
     async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
         """Attach the providers that have records of an origin's adopted applications, and those of one member."""
 
+    async def run_adoption(self, claim: ControlClaim) -> None:
+        """Run the workflow that adopts an application, and raise its error."""
+
+    async def request_healing(self, app: str) -> None:
+        """Have an application's health watch restore its revision. A missing watch is ignored."""
+
     async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
         """Stop managing an application that another node controls, and delete its records. Idempotent."""

@@ -120,7 +120,7 @@ class RecordExchange:
             completes = known is not None and known.claim == claim and bool(record.sealed_state)
             if known and not (claim.supersedes(known.claim) or completes):
                 return
-            if claim.epoch == 0 and (claim.is_deleted or not await self._context.leases.list_app_leases(*claim.key)):
+            if claim.epoch == 0 and (claim.is_deleted or not await self._is_holder(claim)):
                 # Anybody can be an origin, so its records take space only for as long as it has leases.
                 if known:
                     await self._context.table.delete(claim.key)
@@ -133,7 +133,8 @@ class RecordExchange:
                 message = f"Node {credentials.member.name} now has another application named {claim.app}."
                 raise AlreadyExists(message, where=claim.app, hint="Delete one of the two.")
             entry = ControlEntry(record=record, role="yielded" if was_controller else "owner", is_origin=is_origin)
-            if entry.role == "yielded" and known and known.role == "controller":
+            changes_hands = claim.epoch > (known.claim.epoch if known else 0)
+            if changes_hands or (entry.role == "yielded" and known and known.role == "controller"):
                 self._context.table.yielding.add(claim.key)
             if claim.epoch:
                 await self._context.leases.transfer(claim)
@@ -146,6 +147,17 @@ class RecordExchange:
             self._start_deliveries(entry)
             if tasks := list(self._publications[key].sending.values()):
                 await asyncio.wait(tasks, timeout=_CALL_TIMEOUT_S)
+
+    async def publish(self, name: str) -> None:
+        """Publish the state of an application now, and wait for the first attempts to deliver it."""
+        if (credentials := self._context.host.get_credentials()) is None or not self.publishes:
+            return
+        async with self._context.table.lock:
+            if (app := await self._find_app(name)) and app.status not in CHANGING_STATUSES:
+                await self._publish_state(credentials, app)
+        for entry in self._context.table.list_entries():
+            if entry.claim.app == name:
+                await self.deliver(entry.claim.key)
 
     @property
     def controller(self) -> Controller:
@@ -221,13 +233,20 @@ class RecordExchange:
         publication = self._publications.setdefault(claim.key, _Publication())
         if entry and publication.state and _omit_load(state) == _omit_load(publication.state):
             return
-        claim = claim.model_copy(update={"version": self._next_version(claim), "revision": state.revision.number})
+        witness_ids = tuple(each.id for each in state.revision.witnesses)
+        claim = claim.model_copy(
+            update={
+                "version": self._next_version(claim),
+                "revision": state.revision.number,
+                "witness_ids": witness_ids,
+            }
+        )
         try:
             record = sign_record(credentials, claim, state)
         except IarnetError as error:
             log.warning("application cannot be adopted", app=app.name, problem=error.message)
             record = sign_record(credentials, claim, None)
-        owners = {provider.node_id for provider in state.providers} - {member.id}
+        owners = {*(provider.node_id for provider in state.providers), *witness_ids} - {member.id}
         entry = entry or ControlEntry(record=record, role="controller", is_origin=True)
         holders = tuple(sorted({*entry.holders, *owners}))
         await self._context.table.save(entry.model_copy(update={"record": record, "holders": holders}))
@@ -308,16 +327,26 @@ class RecordExchange:
             return
         async with self._yield_lock:
             entry = self._context.table.find(key)
-            if key in self._context.table.yielding and entry and entry.role == "yielded":
+            if key not in self._context.table.yielding or entry is None:
+                return
+            if entry.role == "yielded":
                 await self._context.host.release_app(entry.claim, is_origin=entry.is_origin)
+            # The adopter must see the instances that its predecessor's last calls are still creating.
+            if await self._context.leases.is_app_idle(*key):
                 self._context.table.yielding.discard(key)
 
     async def _delete_unused_entries(self) -> None:
         async with self._context.table.lock:
             for entry in self._context.table.list_entries():
                 is_copy = entry.role == "owner" and not entry.claim.epoch
-                if is_copy and not await self._context.leases.list_app_leases(*entry.claim.key):
+                if is_copy and not await self._is_holder(entry.claim):
                     await self._context.table.delete(entry.claim.key)
+
+    async def _is_holder(self, claim: ControlClaim) -> bool:
+        """Return whether this node keeps the record of an application that was never adopted."""
+        credentials = self._context.host.get_credentials()
+        is_standby = credentials and credentials.member.admin and credentials.member.id in claim.witness_ids
+        return bool(is_standby or await self._context.leases.list_app_leases(*claim.key))
 
     def _require_credentials(self) -> SealingCredentials:
         if (credentials := self._context.host.get_credentials()) is None:

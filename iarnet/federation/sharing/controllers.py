@@ -12,11 +12,13 @@ class ControlTable:
 
     Attributes:
         lock: Held while an entry is read and then replaced.
-        yielding: This node's own applications whose objects are not ready for their adopter yet.
+        changed: Set when an entry is saved. Its reader clears it.
+        yielding: The applications whose objects on this node are not ready for their adopter yet.
     """
 
     def __init__(self, repository: ControlRepository, node: str) -> None:
         self.lock = asyncio.Lock()
+        self.changed = asyncio.Event()
         self.yielding: set[tuple[str, str]] = set()
         self._repository = repository
         self._node = node
@@ -39,6 +41,7 @@ class ControlTable:
         """Store an entry, and apply it to all further calls."""
         await self._repository.save(entry)
         self._entries[entry.claim.key] = entry
+        self.changed.set()
 
     async def delete(self, key: tuple[str, str]) -> None:
         """Delete an entry."""

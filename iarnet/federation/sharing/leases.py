@@ -193,6 +193,10 @@ class LeaseService:
         """Return an application's leases on all providers, open or not."""
         return [lease for lease in await self._store.peer_leases.list(origin_id) if lease.app == app]
 
+    async def is_app_idle(self, origin_id: str, app: str) -> bool:
+        """Return whether nothing is being created for an application on any provider."""
+        return not any(self._operations[lease.id] for lease in await self.list_app_leases(origin_id, app))
+
     async def transfer(self, claim: ControlClaim) -> None:
         """Give an application's open leases to its adopter, or end them if the adopter has deleted it."""
         for found in await self.list_app_leases(*claim.key):

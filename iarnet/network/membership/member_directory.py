@@ -58,7 +58,7 @@ class MemberDirectory:
 
     def list_running_admins(self) -> list[str]:
         """Return the names of the other admin nodes that are alive."""
-        return [peer.info.name for peer in self._list_members() if _is_admin(peer) and peer.status == "alive"]
+        return [peer.info.name for peer in self._list_members() if peer.info.is_admin and peer.status == "alive"]
 
     def list_connected_names(self, *, excluding: str = "") -> list[str]:
         """Return the names of the members to which a link is open."""
@@ -77,7 +77,7 @@ class MemberDirectory:
     def list_admin_addresses(self) -> dict[str, str]:
         """Return join addresses by node ID: this node's, then those of running nodes, then remembered ones."""
         addresses = {self._credentials.member.id: self._get_join_address()}
-        addresses |= {peer.info.id: peer.info.join_address for peer in self._list_members() if _is_admin(peer)}
+        addresses |= {peer.info.id: peer.info.join_address for peer in self._list_members() if peer.info.is_admin}
         for node_id, address in self._files.enrollment.admin_addresses.items():
             addresses[node_id] = addresses.get(node_id) or address
         usable = (item for item in addresses.items() if item[1] and not self._credentials.is_revoked(item[0]))
@@ -107,7 +107,3 @@ class MemberDirectory:
         peers = self._list_peers()
         members = (peer for peer in peers if peer.verified and not self._credentials.is_revoked(peer.info.id))
         return sorted(members, key=lambda peer: peer.status != "alive")
-
-
-def _is_admin(peer: Peer) -> bool:
-    return peer.info.mode == "Master"

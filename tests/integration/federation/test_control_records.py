@@ -110,6 +110,12 @@ class Node:
     async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
         """Do nothing: the applications have no instances."""
 
+    async def run_adoption(self, claim: ControlClaim) -> None:
+        await self.adopt(claim.origin_id)
+
+    async def request_healing(self, app: str) -> None:
+        """Do nothing: the applications are stopped."""
+
     async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
         await self.store.controls.remove_app(claim.app)
 

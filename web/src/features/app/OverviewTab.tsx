@@ -40,7 +40,7 @@ export default function OverviewTab() {
   }));
   return (
     <Page>
-      <ProblemList problems={app.problems} />
+      <ProblemList problems={[...app.problems, ...app.single_points_of_failure]} />
       <MissingBackups app={app.name} version={`${app.revision} ${app.status}`} />
       <div className="grid gap-4 xl:grid-cols-[minmax(0,1fr)_22rem]">
         <Card className="flex flex-col overflow-hidden">
