@@ -17,7 +17,7 @@ DATA = {"volumes": [{"name": "data", "path": "/data"}]}
 
 
 def member(name: str, status: PeerStatus = "alive", *, admin: bool = False, offers: bool = True) -> Peer:
-    providers = (AdvertisedProvider(id="local-docker"),) if offers else ()
+    providers = (AdvertisedProvider(id="local-docker", type="docker"),) if offers else ()
     info = NodeInfo(id=name, name=name, mode="Master" if admin else "Slave", providers=providers)
     return Peer(info=info, status=status, last_seen=NOW)
 
