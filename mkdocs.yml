@@ -118,6 +118,7 @@ nav:
           - how-to/recover-an-application.md
           - how-to/back-up-a-node.md
           - how-to/drain-a-provider.md
+          - how-to/high-availability.md
           - how-to/adopt-an-application.md
           - how-to/free-disk-space.md
       - Work in a team:

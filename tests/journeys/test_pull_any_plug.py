@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from http.client import HTTPException, HTTPResponse
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -111,7 +112,7 @@ def test_pull_any_plug(tmp_path: Path, docker_url: str, record_property: Callabl
             visits.wait_for_more("pears")
 
         times = [at for at, _ in visits.pages]
-        record_property("longest_gap_s", round(max(b - a for a, b in zip(times, times[1:], strict=False)), 1))
+        record_property("longest_gap_s", round(max(b - a for a, b in pairwise(times)), 1))
         assert visits.failures == []
         assert len(reports) == len(set(reports)), "a tick has run twice"
 
