@@ -3805,6 +3805,12 @@ class VolumeView(TypedDict):
 
 
 @final
+class Witness(TypedDict):
+    id: str
+    name: str
+
+
+@final
 class Workload(TypedDict):
     provider_id: str
     app: str
@@ -5995,6 +6001,8 @@ class RevisionView(TypedDict):
     copy_of: NotRequired[int | None]
     promotion: NotRequired[Promotion | None]
     kept_keys: NotRequired[dict[str, list[str]]]
+    high_availability: NotRequired[bool]
+    witnesses: NotRequired[list[Witness]]
     created_at: str
     runs: bool
     has_run: bool
@@ -6128,6 +6136,7 @@ class AppView(TypedDict):
     deployment: NotRequired[Deployment | None]
     last_deployed_at: NotRequired[str | None]
     problems: NotRequired[list[Problem]]
+    single_points_of_failure: NotRequired[list[Problem]]
     warnings: NotRequired[list[AnalysisWarning]]
     traffic: NotRequired[AppTraffic | None]
     is_node_overloaded: NotRequired[bool]

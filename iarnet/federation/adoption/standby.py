@@ -4,7 +4,7 @@ The majority only avoids needless takeovers and repeated jobs. Safety comes from
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncGenerator, Collection, Sequence
 from contextlib import aclosing
 from functools import partial
 
@@ -206,7 +206,7 @@ class StandbyService:
 
     async def _ask(
         self, claim: ControlClaim, node_ids: Collection[str], *, checks_standby: bool = False
-    ) -> AsyncIterator[tuple[str, WitnessReply]]:
+    ) -> AsyncGenerator[tuple[str, WitnessReply], None]:
         """Yield the replies of members as they arrive. One that fails is left out."""
         query = WitnessQuery(
             origin_id=claim.origin_id, app=claim.app, controller_id=claim.controller_id, checks_standby=checks_standby

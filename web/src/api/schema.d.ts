@@ -7128,6 +7128,7 @@ export interface components {
          *     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
          *     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
          *     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
+         *     `single_points_of_failure` is empty in lists, and for an application without `high_availability`.
          *     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
          */
         AppView: {
@@ -7194,6 +7195,11 @@ export interface components {
              * @default []
              */
             problems: components["schemas"]["Problem"][];
+            /**
+             * Single Points Of Failure
+             * @default []
+             */
+            single_points_of_failure: components["schemas"]["Problem"][];
             /**
              * Warnings
              * @default []
@@ -19669,6 +19675,16 @@ export interface components {
                 [key: string]: string[];
             };
             /**
+             * High Availability
+             * @default false
+             */
+            high_availability: boolean;
+            /**
+             * Witnesses
+             * @default []
+             */
+            witnesses: components["schemas"]["Witness"][];
+            /**
              * Created At
              * Format: date-time
              * @example 2026-12-24T18:00:00Z
@@ -23084,6 +23100,16 @@ export interface components {
              * @default []
              */
             remedies: string[];
+        };
+        /**
+         * Witness
+         * @description A node that serves a highly available application, and has a vote on whether its controller is lost.
+         */
+        Witness: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
         };
         /**
          * Workload
