@@ -192,16 +192,16 @@ def test_data_in_a_pod_survives_commits_and_a_rollback(hub: ClusterNode, tmp_pat
 
 
 def test_component_with_carried_data_moves_to_kubernetes(hub: ClusterNode, tmp_path: Path) -> None:
-    source = repository(tmp_path / "emigrant", **FILES)
-    hub.ok("deploy", source.url, "--name", "emigrant", "--set", "api.placement.provider=local-docker")
-    post_inside(hub, "emigrant", "a")
+    source = repository(tmp_path / "relocated-notes", **FILES)
+    hub.ok("deploy", source.url, "--name", "relocated-notes", "--set", "api.placement.provider=local-docker")
+    post_inside(hub, "relocated-notes", "a")
     source.write("version.py", 'VERSION = "two"\n').commit()
-    hub.ok("deploy", "emigrant", "--set", "api.placement.provider=")
-    hub.ok("apps", "move", "-a", "emigrant", "api", "--to", "other")
+    hub.ok("deploy", "relocated-notes", "--set", "api.placement.provider=")
+    hub.ok("apps", "move", "-a", "relocated-notes", "api", "--to", "other")
     source.write("version.py", 'VERSION = "three"\n').commit()
-    hub.ok("deploy", "emigrant")
-    assert post_inside(hub, "emigrant", "b") == (["three", "red", True], ["a", "last", "b"])
-    assert "other" in hub.ok("status", "emigrant").out
+    hub.ok("deploy", "relocated-notes")
+    assert post_inside(hub, "relocated-notes", "b") == (["three", "red", True], ["a", "last", "b"])
+    assert "other" in hub.ok("status", "relocated-notes").out
 
 
 def test_printed_command_keeps_the_other_files_of_a_pod(hub: ClusterNode, tmp_path: Path) -> None:
