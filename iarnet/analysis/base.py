@@ -28,7 +28,16 @@ class RepoFiles(Protocol):
 
     variables: Mapping[str, str]
 
-    def paths(self, root: str = ".", depth: int | None = None) -> list[str]:
+    @property
+    def base(self) -> str:
+        """The directory that stands for the top of the repository. Without a `root`, a `depth` counts from it."""
+        ...
+
+    def strip_base(self, path: str) -> str:
+        """Return a path relative to `base`, whose own name says nothing about the role of its contents."""
+        ...
+
+    def paths(self, root: str | None = None, depth: int | None = None) -> list[str]:
         """Return the sorted full paths of the files under `root`, excluding vendored and generated directories.
 
         Args:
@@ -37,11 +46,13 @@ class RepoFiles(Protocol):
         """
         ...
 
-    def find_by_name(self, names: Iterable[str], root: str = ".", depth: int | None = None) -> list[str]:
+    def find_by_name(self, names: Iterable[str], root: str | None = None, depth: int | None = None) -> list[str]:
         """Return the subset of `paths` whose base name is one of `names`."""
         ...
 
-    def find_by_suffix(self, suffixes: tuple[str, ...], root: str = ".", depth: int | None = None) -> list[str]:
+    def find_by_suffix(
+        self, suffixes: tuple[str, ...], root: str | None = None, depth: int | None = None
+    ) -> list[str]:
         """Return the subset of `paths` that end with one of `suffixes`. A suffix must not be empty."""
         ...
 

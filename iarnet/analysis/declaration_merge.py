@@ -32,7 +32,7 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
             return AppDraft(warnings=declaration.warnings, compose_variables=declaration.compose_variables)
         elif declaration.components:
             _adopt_declaration(app, declaration, reader.name)
-            app.declared_dir = _scope_dir(declaration)
+            app.declared_dir = _scope_dir(files, declaration)
             if not app.declared_dir and any(_has_code(component) for component in declaration.components):
                 app.declared_by = reader.name
         else:
@@ -62,9 +62,9 @@ def read_declaration(files: RepoFiles, reader: DeclarationReader) -> Declaration
     return files.memoize(f"declaration {reader.name}", lambda: reader.read(files))
 
 
-def _scope_dir(declaration: DeclarationResult) -> str:
-    """Return the directory that the declaration is limited to; `""` if it builds the repository root."""
-    return "" if any(component.root == "." for component in declaration.components) else declaration.scope_dir
+def _scope_dir(files: RepoFiles, declaration: DeclarationResult) -> str:
+    """Return the directory that the declaration is limited to; `""` if it builds the base directory."""
+    return "" if {".", files.base} & {each.root for each in declaration.components} else declaration.scope_dir
 
 
 def to_component_draft(component: DeclaredComponent, detector: str) -> ComponentDraft:

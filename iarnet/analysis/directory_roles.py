@@ -1,7 +1,6 @@
 """Classification of directories: project roots, and auxiliary directories such as tests, examples and tools."""
 
 import re
-from posixpath import commonpath, dirname
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import split_into_word_set
@@ -57,19 +56,12 @@ def _is_test_name(part: str) -> bool:
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+")
 
 
-def find_shared_directory(files: RepoFiles) -> str:
-    """Return the deepest directory that holds every project manifest, or `""` for the repository's root."""
-    return files.memoize(
-        "shared directory", lambda: commonpath([*map(dirname, find_manifests(files, ".", 12))] or [""])
-    )
-
-
 def has_manifest(files: RepoFiles, directory: str) -> bool:
     """Return whether a directory directly contains a project manifest."""
     return bool(find_manifests(files, directory, 1))
 
 
-def find_manifests(files: RepoFiles, root: str, depth: int) -> list[str]:
+def find_manifests(files: RepoFiles, root: str | None, depth: int) -> list[str]:
     """Return the paths of the project manifests under `root`, down to `depth` levels."""
     return [
         *files.find_by_name(MANIFEST_NAMES, root, depth),

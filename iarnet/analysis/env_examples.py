@@ -131,7 +131,7 @@ def _set_empty_for_jvm(draft: ComponentDraft, names: set[str]) -> None:
 def _env_file_paths(files: RepoFiles, draft: ComponentDraft) -> list[str]:
     """Return the component's env files, then those at the repository root. Committed ones precede examples."""
     found = []
-    for directory in dict.fromkeys((draft.root or ".", ".")):
+    for directory in dict.fromkeys((draft.root or ".", files.base, ".")):
         paths = files.paths(directory, 1)
         found += [path for path in paths if basename(path) in _COMMITTED_FILES]
         examples = (path for path in paths if _EXAMPLE_FILE.fullmatch(basename(path)))

@@ -8,7 +8,7 @@ from iarnet.analysis import backing_services
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.directory_roles import find_manifests, is_auxiliary_dir
-from iarnet.analysis.ecosystems.manifests import get_nested_string, read_json
+from iarnet.analysis.ecosystems.manifests import get_nested_string, join_path, read_json
 
 _MAX_DEPTH = 4
 _PROJECT_NAME_PATTERNS = {
@@ -25,9 +25,9 @@ _JSON_MANIFESTS = ("package.json", "composer.json", "app.json")
 def find_image_source_dir(files: RepoFiles, image: str, component: str = "") -> str | None:
     """Return the directory that an image is built from, judging by their names.
 
-    The result is a directory with a matching name, or `.` if the project itself has the image's name. For a component
-    `users`, the image `me/shop-users` matches the directory `users`. The result is None for a backing service's image
-    and for an image that matches nothing.
+    The result is a directory with a matching name, or the base directory if the project has the image's name. For
+    a component `users`, the image `me/shop-users` matches the directory `users`. The result is None for a backing
+    service's image and for an image that matches nothing.
     """
     if backing_services.find_service_by_image(image) is not None:
         return None
@@ -43,7 +43,8 @@ def find_image_source_dir(files: RepoFiles, image: str, component: str = "") -> 
     directory = known.get(short_name) or (
         _match_by_suffix(known, short_name, component) if f"-{short_name}".endswith(f"-{component}") else None
     )
-    return directory or _documented_build_context(files, name) or ("." if _is_pushed_by_ci(files, name) else None)
+    directory = directory or _documented_build_context(files, name)
+    return directory or (files.base if _is_pushed_by_ci(files, name) else None)
 
 
 _GENERIC_IMAGE_NAMES = ("app", "server", "web")
@@ -63,8 +64,8 @@ def _documented_build_context(files: RepoFiles, name: str) -> str | None:
         r"\s{1,9}([\w./-]{1,200})"
     )
     found = next((match.groups[0] for match in files.grep(command, ".", _DOC_AND_SCRIPT_SUFFIXES)), None)
-    directory = normpath(found) if found else ""
-    return directory if directory == "." or (directory and files.paths(directory)) else None
+    directories = (normpath(join_path(top, found)) for top in (files.base, ".")) if found else ()
+    return next(filter(files.paths, directories), None)
 
 
 _DOC_AND_SCRIPT_SUFFIXES = (".md", ".sh", "Makefile", ".txt")
@@ -87,36 +88,24 @@ _IMAGE_USE = re.compile(r"\b(?:image|container|uses):|docker\s{1,9}(?:run|pull)\
 
 def _directories_by_image_name(files: RepoFiles) -> dict[str, str]:
     """Map candidate image names to directories. A name that several subdirectories share is dropped."""
-    subdirectories = {
-        dirname(path)
-        for path in find_manifests(files, ".", _MAX_DEPTH)
-        if "/" in path and not is_auxiliary_dir(dirname(path))
-    }
+    base = files.base
+    directories = {dirname(path) for path in find_manifests(files, base, _MAX_DEPTH)} - {""}
+    subdirectories = {directory for directory in directories if not is_auxiliary_dir(files.strip_base(directory))}
     named = [(to_component_name(basename(directory)), directory) for directory in sorted(subdirectories)]
-    named += [(to_component_name(found), ".") for found in _project_names(files)]
+    named += [(to_component_name(found), base) for found in _project_names(files, base)]
     labels = [label for label, _ in named]
-    return {label: directory for label, directory in named if labels.count(label) == 1 or directory == "."}
+    return {label: directory for label, directory in named if labels.count(label) == 1 or directory == base}
 
 
-def _project_names(files: RepoFiles) -> list[str]:
-    found = (
-        expression.search((files.text(name) or "")[:20_000]) for name, expression in _PROJECT_NAME_PATTERNS.items()
-    )
-    json_names = (get_nested_string(read_json(files, name), "name") for name in _JSON_MANIFESTS)
-    return [
-        *(match[1] for match in found if match),
-        *(basename(name) for name in json_names if name),
-        *_hosted_repository_names(files),
-    ]
-
-
-def _hosted_repository_names(files: RepoFiles) -> Iterator[str]:
-    """Yield the repository's name on GitHub or GitLab, from the manifests of the project and its modules."""
-    for path in files.find_by_name(("go.mod", "Cargo.toml"), depth=3):
-        if not is_auxiliary_dir(dirname(path)) and (
-            found := _REPOSITORY_URL.search((files.text(path) or "")[:20_000])
-        ):
-            yield found[1]
+def _project_names(files: RepoFiles, base: str) -> Iterator[str]:
+    """Yield the names in the project's manifests, and the repository's name on GitHub or GitLab."""
+    patterns = [(join_path(base, name), pattern) for name, pattern in _PROJECT_NAME_PATTERNS.items()]
+    modules = files.find_by_name(("go.mod", "Cargo.toml"), base, 3)
+    patterns += [(path, _REPOSITORY_URL) for path in modules if not is_auxiliary_dir(dirname(files.strip_base(path)))]
+    matches = (pattern.search((files.text(path) or "")[:20_000]) for path, pattern in patterns)
+    yield from (found[1] for found in matches if found)
+    json_names = (get_nested_string(read_json(files, join_path(base, name)), "name") for name in _JSON_MANIFESTS)
+    yield from (basename(name) for name in json_names if name)
 
 
 _REPOSITORY_URL = re.compile(

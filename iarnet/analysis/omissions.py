@@ -23,7 +23,7 @@ from iarnet.analysis.declarations.compose.project_loader import COMPOSE_FILE_NAM
 from iarnet.analysis.declarations.dockerfile import reader as dockerfiles
 from iarnet.analysis.declarations.dockerfile.copy_paths import is_copied_by_build
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
-from iarnet.analysis.directory_roles import find_manifests, is_auxiliary_dir, rank_auxiliary_dir
+from iarnet.analysis.directory_roles import find_manifests, rank_auxiliary_dir
 from iarnet.analysis.ecosystems.server_commands import expand_scripts
 from iarnet.analysis.project_discovery import ProjectDetector, find_directory_owner
 from iarnet.errors import InvalidComponent, InvalidInput
@@ -55,7 +55,7 @@ def resolve_omissions(
         resolver.check_compose_file(path)
     for path in _rank([path for path in paths if dockerfiles.dockerfile_variant(path) is not None], included):
         resolver.check_dockerfile(path)
-    for directory in _rank([dirname(path) or "." for path in find_manifests(files, ".", _MAX_DEPTH)], included):
+    for directory in _rank([dirname(path) or "." for path in find_manifests(files, None, _MAX_DEPTH)], included):
         resolver.check_project(directory)
     for draft in list(app.drafts):
         resolver.check_processes(draft)
@@ -110,7 +110,7 @@ class _OmissionResolver:
                 self._report(message, f"--env {DECLARATION_VARIABLE}={reader.name}", origin.file)
             elif not (twin and twin.name == draft.name):
                 reason = f"{twin.name} runs in its place" if twin else self.app.skip_reasons.get(draft.name, "")
-                expected = bool(reason) or is_auxiliary_dir(root or ".")
+                expected = bool(reason) or self._is_auxiliary(root or ".")
                 reason = reason or declared.skip_reason
                 self._offer(draft.name, draft, origin.file, origin.line, reason=reason, expected=expected)
         if added := {d.name for d in self.app.drafts if d.name in self.included}:
@@ -124,7 +124,7 @@ class _OmissionResolver:
         if path in self.handled or self._has_warning(path, "broken-manifest"):
             return
         if options := format_compose_file_options(self.files, path):
-            is_variant = basename(path) not in COMPOSE_FILE_NAMES or is_auxiliary_dir(dirname(path))
+            is_variant = basename(path) not in COMPOSE_FILE_NAMES or self._is_auxiliary(dirname(path))
             expected = is_variant or bool(self.app.declared_by) or self._has_warning(path, "for-developers")
             self._report(f"The Compose file {path} is not used.", options, path, expected=expected)
 
@@ -144,7 +144,7 @@ class _OmissionResolver:
             )
             build = BuildSpec(context=dockerfiles.infer_build_context(files, path), dockerfile=path, target=target)
             name = dockerfiles.dockerfile_variant(path) or name_from_directory(dirname(path))
-            expected = root in self._roots() or is_auxiliary_dir(dirname(path))
+            expected = root in self._roots() or self._is_auxiliary(dirname(path))
             expected = expected or path not in dockerfiles.find_runnable_dockerfiles(files)
             self._offer(path, ComponentDraft(name, root, {"build": build}), path, expected=expected)
 
@@ -153,7 +153,7 @@ class _OmissionResolver:
         profile = None
         if directory in self._roots() and directory not in self.handled:
             self.keys.add(directory)
-        elif directory in self.included or not (directory in self.handled or rank_auxiliary_dir(directory) == 2):
+        elif directory in self.included or not (directory in self.handled or self._is_auxiliary(directory, 2)):
             with suppress(InvalidComponent):  # It cannot run, and the application does not need it.
                 profile = self.detect_project(directory)
         if profile and profile.runnable and profile.generated_dockerfile:
@@ -163,7 +163,7 @@ class _OmissionResolver:
                 owner = next((d.name for d in servers if _has_front_end(self.files, d, profile)), None)
             reason = f"it is part of {owner}" if owner else ""
             is_parent = directory == "." or any(f"{root}".startswith(f"{directory}/") for root in self._roots())
-            expected = bool(owner) or is_parent or is_auxiliary_dir(directory)
+            expected = bool(owner) or is_parent or self._is_auxiliary(directory)
             draft = ComponentDraft(name_from_directory(directory), directory)
             manifest = find_manifests(self.files, directory, 1)[0]
             self._offer(directory, draft, manifest, reason=reason, expected=expected)
@@ -221,6 +221,9 @@ class _OmissionResolver:
             severity="info" if expected else "warning",
         )
         self.app.warnings.append(warning)
+
+    def _is_auxiliary(self, directory: str, rank: int = 1) -> bool:
+        return rank_auxiliary_dir(self.files.strip_base(directory)) >= rank
 
     def _roots(self) -> set[str | None]:
         drafts = self.app.drafts

@@ -16,15 +16,10 @@ from iarnet.analysis.component_names import make_unique_name, name_from_director
 from iarnet.analysis.declaration_merge import read_declaration, to_component_draft, to_edge_evidence
 from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alias
 from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, list_copied_paths
-from iarnet.analysis.directory_roles import (
-    DEPLOYMENT_DIRS,
-    find_manifests,
-    find_shared_directory,
-    has_manifest,
-    rank_auxiliary_dir,
-)
+from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
 from iarnet.analysis.ecosystems.local_packages import find_local_packages
-from iarnet.analysis.ecosystems.manifests import join_path, read_json
+from iarnet.analysis.ecosystems.manifests import join_path, list_parents, read_json, strip_root_prefix
+from iarnet.analysis.ecosystems.node.monorepo_apps import list_monorepo_apps
 from iarnet.analysis.ecosystems.python.module_names import find_manage_script
 from iarnet.analysis.ecosystems.server_commands import expand_scripts, parse_server_command
 from iarnet.analysis.ecosystems.shell_script import extract_script_command
@@ -36,6 +31,7 @@ from iarnet.models.edge import Edge
 
 _MAX_DEPTH, _MAX_MANIFEST_DEPTH = 3, 6
 _MAX_DIRECTORIES = 300
+_MEMBER_KINDS = ("web", "api", "worker")
 _WORKSPACE_FILES = ("pnpm-workspace.yaml", "turbo.json", "nx.json", "lerna.json", "rush.json")
 
 
@@ -184,13 +180,14 @@ def discover_projects(
 
 def _rank_directory(files: RepoFiles, detect_project: ProjectDetector, path: str) -> int:
     """Return `rank_auxiliary_dir`, except that a workspace's server or worker may have a name such as `demo`."""
-    rank = rank_auxiliary_dir(path)
-    if rank != 1 or rank_auxiliary_dir(dirname(path)) or "example" in path or not has_manifest(files, path):
-        return rank
-    with suppress(InvalidComponent):
-        profile = detect_project(path)
-        if profile and profile.runnable and profile.context != path and profile.kind in ("web", "api", "worker"):
-            return 0
+    rank = rank_auxiliary_dir(files.strip_base(path))
+    for member in (path, *list_parents(path)) if rank == 1 else ():
+        local = files.strip_base(member)
+        if rank_auxiliary_dir(local) > rank_auxiliary_dir(dirname(local)) and "example" not in local:
+            with suppress(InvalidComponent):
+                profile = detect_project(member) if has_manifest(files, member) else None
+                if profile and profile.runnable and profile.context != member and profile.kind in _MEMBER_KINDS:
+                    return rank_auxiliary_dir(strip_root_prefix(member, path))
     return rank
 
 
@@ -237,12 +234,10 @@ def _candidate_directories(files: RepoFiles) -> dict[str, _Directory]:
 
     If there are too many, those with a manifest or a Dockerfile are preferred.
     """
-    # Depth counts from the directory that holds all projects, so that moving them together changes nothing.
-    shared = find_shared_directory(files)
-    offset = len(shared.split("/")) if shared else 0
-    manifests = find_manifests(files, ".", _MAX_MANIFEST_DEPTH + offset)
+    manifests = find_manifests(files, None, _MAX_MANIFEST_DEPTH)
     found = {"."} | {dirname(path) or "." for path in manifests}
-    for directory in files.directories(_MAX_DEPTH + offset):
+    found.update(*(list_monorepo_apps(files, directory) for directory in sorted(found)))
+    for directory in files.directories(_MAX_DEPTH):
         if directory not in found:
             parts = directory.split("/")
             found.update("/".join(parts[: depth + 1]) for depth in range(len(parts)))

@@ -5,10 +5,11 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from posixpath import basename
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import split_into_word_set
-from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
+from iarnet.analysis.ecosystems.manifests import list_parents
 from iarnet.analysis.image_source_dirs import find_image_source_dir
 
 _MAX_README_LENGTH = 100_000
@@ -44,14 +45,19 @@ class ReadmeRunInstructions:
 
 def find_readme_run_instructions(files: RepoFiles, root: str, component: str) -> ReadmeRunInstructions:
     """Return the README's first instructions for the image built from `root`; empty if there are none."""
-    name = next((name for name in sorted(list_file_names(files, root)) if name.lower().startswith("readme")), "")
-    text = (files.text(join_path(root, name)) or "")[:_MAX_README_LENGTH] if name else ""
+    path, text = read_readme(files, root)
     for image, found in (*_parse_docker_run(text), *_parse_compose_blocks(text)):
         if find_image_source_dir(files, image, component) == root:
-            return ReadmeRunInstructions(
-                _mounted_directories(found.mount_paths), found.ports, found.arguments, join_path(root, name)
-            )
+            return ReadmeRunInstructions(_mounted_directories(found.mount_paths), found.ports, found.arguments, path)
     return ReadmeRunInstructions()
+
+
+def read_readme(files: RepoFiles, root: str) -> tuple[str, str]:
+    """Return the path and text of a project's README, if any. That of the base directory may be above it."""
+    directories = (root, *(list_parents(root) if root == files.base else ()))
+    paths = (path for directory in directories for path in files.paths(directory, 1))
+    path = next((path for path in paths if basename(path).lower().startswith("readme")), "")
+    return path, (files.text(path) or "")[:_MAX_README_LENGTH]
 
 
 def _parse_docker_run(text: str) -> Iterator[tuple[str, ReadmeRunInstructions]]:
@@ -103,7 +109,6 @@ def _mounted_directories(mounts: tuple[str, ...]) -> tuple[str, ...]:
 
 def find_readme_port(files: RepoFiles, root: str) -> int | None:
     """Return the most frequent port among the README's localhost URLs, for when the code does not reveal one."""
-    path = next((name for name in sorted(list_file_names(files, root)) if name.lower().startswith("readme")), None)
-    found = _LOCALHOST_URL.findall((files.text(join_path(root, path)) or "")[:100_000]) if path else []
+    found = _LOCALHOST_URL.findall(read_readme(files, root)[1])
     port = int(Counter(found).most_common(1)[0][0]) if found else 0
     return port if 0 < port < 65536 else None

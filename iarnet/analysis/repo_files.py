@@ -5,6 +5,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from operator import methodcaller
+from posixpath import commonprefix, dirname
 from typing import Any
 
 from iarnet.analysis.base import CachedT, GrepMatch
@@ -25,6 +26,7 @@ IGNORED_DIRS = split_into_word_set(
     "__pycache__ .mypy_cache .pytest_cache .ruff_cache site-packages .next .nuxt .svelte-kit .output .turbo .cache "
     ".gradle .mvn .idea .vscode coverage testdata __tests__ __mocks__ .terraform"
 )
+_INCIDENTAL_PATH = re.compile(r"\.(?!docker/)|docs?/|tests?/|(?:README|LICEN[CS]E|Makefile)[^/]*$|[^/]*\.(?:md|png)$")
 
 
 class CachedRepoFiles:
@@ -55,29 +57,45 @@ class CachedRepoFiles:
     def _index(self) -> PathIndex:
         return PathIndex(self._all_paths, _is_indexed)
 
-    def paths(self, root: str = ".", depth: int | None = None) -> list[str]:
+    @cached_property
+    def base(self) -> str:
+        """The deepest directory that holds everything but documents, tests and hidden files."""
+        return dirname(commonprefix([path for path in self.paths() if not _INCIDENTAL_PATH.match(path)])) or "."
+
+    def strip_base(self, path: str) -> str:
+        """Return a path relative to `base`. A path outside it is unchanged."""
+        return "." if path == self.base else path.removeprefix(f"{self.base}/")
+
+    def paths(self, root: str | None = None, depth: int | None = None) -> list[str]:
         """Return the sorted paths under `root` from the index, down to `depth` levels."""
-        root = _normalize_root(root)
         if depth is None:
-            return list(self._index.paths_under(root))
+            return list(self._index.paths_under(_normalize_root(root)))
+        root, depth = _normalize_root(root), depth + (self._count_levels(None) if root is None else 0)
         if (root, depth) not in self._listings:
             self._listings[root, depth] = self._list_to_depth(root, depth)
         return list(self._listings[root, depth])
 
-    def find_by_name(self, names: Iterable[str], root: str = ".", depth: int | None = None) -> list[str]:
+    def find_by_name(self, names: Iterable[str], root: str | None = None, depth: int | None = None) -> list[str]:
         """Return the indexed paths under `root` whose base name is one of `names`."""
         found = self._index.find_by_name(names, _normalize_root(root))
-        return found if depth is None else [path for path in found if _depth_below(path, root) <= depth]
+        return found if depth is None else [p for p in found if p.count("/") < depth + self._count_levels(root)]
 
-    def find_by_suffix(self, suffixes: tuple[str, ...], root: str = ".", depth: int | None = None) -> list[str]:
+    def find_by_suffix(
+        self, suffixes: tuple[str, ...], root: str | None = None, depth: int | None = None
+    ) -> list[str]:
         """Return the indexed paths under `root` that end with one of `suffixes`."""
         found = self._index.find_by_suffix(suffixes, _normalize_root(root))
-        return found if depth is None else [path for path in found if _depth_below(path, root) <= depth]
+        return found if depth is None else [p for p in found if p.count("/") < depth + self._count_levels(root)]
 
     def directories(self, depth: int) -> list[str]:
         """Return the indexed directories that directly contain files, down to `depth` levels."""
         entries = self._index.directories.items()
+        depth += self._count_levels(None)
         return [directory or "." for directory, (files, _) in entries if files and directory.count("/") < depth]
+
+    def _count_levels(self, root: str | None) -> int:
+        top = _normalize_root(self.base if root is None else root)
+        return top.count("/") + 1 if top else 0
 
     def _list_to_depth(self, root: str, depth: int) -> list[str]:
         found: list[str] = []
@@ -197,13 +215,8 @@ def sort_by_depth(paths: list[str]) -> list[str]:
     return sorted(paths, key=methodcaller("count", "/"))
 
 
-def _normalize_root(root: str) -> str:
-    return "" if root == "." else root.rstrip("/")
-
-
-def _depth_below(path: str, root: str) -> int:
-    """Return the depth of `path` below `root`; 1 for a file directly in it."""
-    return path.count("/") - (0 if root == "." else root.rstrip("/").count("/") + 1) + 1
+def _normalize_root(root: str | None) -> str:
+    return "" if root is None or root == "." else root.rstrip("/")
 
 
 def _is_indexed(directory: str) -> bool:

@@ -6,8 +6,9 @@ from collections.abc import Iterator
 
 from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import get_nested_mapping, join_path, list_file_names, read_json
+from iarnet.analysis.ecosystems.manifests import get_nested_mapping, join_path, read_json
 from iarnet.analysis.ecosystems.migration_commands import APP_OBJECT, SETUP_SCRIPT, runs_migrations
+from iarnet.analysis.readme_instructions import read_readme
 
 _MAX_COMMANDS = 4
 _SETUP_FILE = r"[\w/-]{0,60}(?:init|seed|setup[_-]?db|create[_-]?(?:db|tables|database)|populate)[\w-]{0,30}"
@@ -44,9 +45,8 @@ def _read_documented(files: RepoFiles, root: str, ecosystem: str) -> Iterator[st
     if ecosystem not in _COMMANDS:
         return
     command = rf"(?:\w{{2,6}} run )?((?:{_COMMANDS[ecosystem]})[\w ./:=-]{{0,200}}?)"
-    for directory in dict.fromkeys((root, ".")):
-        name = min((n for n in list_file_names(files, directory) if n.lower().startswith("readme")), default="")
-        text = (files.text(join_path(directory, name)) or "")[:100_000] if name else ""
+    for directory in dict.fromkeys((root, files.base)):
+        text = read_readme(files, directory)[1]
         found = re.findall(rf"(?m)(?:^{_PROMPT}|`){command} {{0,40}}(?:`|#|\r?$)", text)
         yield from (each for each in found if not _DESTRUCTIVE.search(each))
 

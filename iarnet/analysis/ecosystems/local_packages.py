@@ -5,7 +5,7 @@ from collections.abc import Collection
 from posixpath import dirname, join, normpath
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.directory_roles import find_shared_directory, has_manifest, is_auxiliary_dir, rank_auxiliary_dir
+from iarnet.analysis.directory_roles import has_manifest, is_auxiliary_dir, rank_auxiliary_dir
 from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path
 
 _MAX_PACKAGES = 200
@@ -62,8 +62,7 @@ def _index_packages(files: RepoFiles, ecosystem: str) -> dict[str, str]:
     manifest, pattern = _PACKAGE_NAMES[ecosystem]
     directories = [dirname(path) or "." for path in files.find_by_name((manifest,), depth=6)]
     # A package may have any name. Of two with the same one, the later wins.
-    parents = {directory: dirname(directory.removeprefix(find_shared_directory(files))) for directory in directories}
-    directories = [directory for directory in directories if not is_auxiliary_dir(parents[directory])]
+    directories = [each for each in directories if not is_auxiliary_dir(dirname(files.strip_base(each)))]
     directories = sorted(directories[:_MAX_PACKAGES], key=rank_auxiliary_dir, reverse=True)
     texts = {d: (files.text(join_path(d, manifest)) or "")[:20_000] for d in directories}
     if ecosystem == "python" and not any("[tool.uv.workspace]" in text for text in texts.values()):

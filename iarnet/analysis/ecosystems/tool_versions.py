@@ -4,7 +4,13 @@ import re
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_mapping, join_path, read_toml
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    get_nested_mapping,
+    join_path,
+    list_parents,
+    read_toml,
+)
 
 VERSION_NUMBER = re.compile(r"(?<![\w.])v?(\d{1,4}(?:\.\d{1,4}){0,2})")
 _MISE_FILES = ("mise.toml", ".mise.toml")
@@ -16,9 +22,9 @@ def find_pinned_tool_version(
     """Return the pinned version number of `tool` (`3.2.1` for `ruby-3.2.1`) and record it as evidence.
 
     The tool's own `version_files` (`.ruby-version`) come first, then `.tool-versions` and `mise.toml`. They are
-    looked up in `root`, then in the repository root. Returns None if no version is pinned.
+    looked up in `root`, then in its parents. Returns None if no version is pinned.
     """
-    for directory in dict.fromkeys((root, ".")):
+    for directory in (root, *list_parents(root)):
         for path, text in _version_candidates(files, directory, tool, version_files):
             if found := VERSION_NUMBER.search(text.replace("-", " ").replace("@", " ")):
                 evidence.add("version", found[1], path, find_line_number(files.text(path), found[1]))

@@ -35,9 +35,8 @@ def add_documented_volumes(files: RepoFiles, app: AppDraft) -> None:
 def _is_data_mount(files: RepoFiles, match: GrepMatch, code_dir: str) -> bool:
     """Return whether a mount holds data, as opposed to source code, a configuration file or generated files."""
     source, target = match.groups
-    is_source = "/" in source and any(
-        files.has_prefix(normpath(join(base, source))) for base in (".", dirname(match.path))
-    )
+    bases = (".", files.base, dirname(match.path))
+    is_source = "/" in source and any(files.has_prefix(normpath(join(base, source))) for base in bases)
     name = basename(normpath(target))
     return not is_source and target.startswith(f"{code_dir}/") and "." not in name and name not in _GENERATED_DIRS
 

@@ -76,7 +76,7 @@ def _buildable_root(files: RepoFiles, detect_project: ProjectDetector, directory
     profile = detect_project(directory)
     if directory in contexts or (profile and profile.runnable):
         return directory
-    if directory != "." or len(contexts) != 1:
+    if files.strip_base(directory) != "." or len(contexts) != 1:
         return None
     dockerfile_dir, context = next(iter(contexts.items()))
-    return dockerfile_dir if context == "." or not has_manifest(files, ".") else None
+    return dockerfile_dir if context == directory or not has_manifest(files, directory) else None

@@ -7,7 +7,7 @@ from posixpath import basename, dirname
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import to_component_name
-from iarnet.analysis.directory_roles import find_shared_directory, is_auxiliary_dir
+from iarnet.analysis.directory_roles import is_auxiliary_dir
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile
 
@@ -134,11 +134,10 @@ def _join_migrations(files: RepoFiles, app: AppDraft, database: ComponentDraft) 
 
 
 def _candidate_files(files: RepoFiles) -> list[str]:
-    shared = f"{find_shared_directory(files)}/"
     return [
         p
         for p in files.find_by_suffix((".sql",), depth=_MAX_DEPTH)
-        if not _NOT_INITIAL_SCHEMA.search(p) and not is_auxiliary_dir(dirname(p.removeprefix(shared)))
+        if not _NOT_INITIAL_SCHEMA.search(p) and not is_auxiliary_dir(dirname(files.strip_base(p)))
     ]
 
 

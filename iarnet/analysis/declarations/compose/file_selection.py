@@ -30,7 +30,8 @@ def find_selected_compose_files(files: RepoFiles) -> tuple[str, ...]:
     Raises:
         InvalidInput: A file does not exist or is outside the repository, or a Compose setting is a secret.
     """
-    settings = {**(read_env_file(files, ".env", files.variables) or {}), **files.variables}
+    top = files.base if files.exists(f"{files.base}/.env") else ""
+    settings = {**(read_env_file(files, posixpath.join(top, ".env"), files.variables) or {}), **files.variables}
     for name in COMPOSE_SETTINGS:
         if SECRET_REFERENCE.search(settings.get(name, "")):
             raise exposed_secret_error(name, "the project's settings", name)
@@ -40,7 +41,8 @@ def find_selected_compose_files(files: RepoFiles) -> tuple[str, ...]:
     if not separator or not (is_committed or separator in value or COMPOSE_PATH_SEPARATOR in files.variables):
         separator = DEFAULT_PATH_SEPARATOR
     where = f"{COMPOSE_FILE} in .env" if is_committed else COMPOSE_FILE
-    return tuple(dict.fromkeys(_resolve_path(files, text, where) for text in value.split(separator) if text))
+    paths = (posixpath.join(top if is_committed else "", text) for text in value.split(separator) if text)
+    return tuple(dict.fromkeys(_resolve_path(files, path, where) for path in paths))
 
 
 def format_compose_file_options(files: RepoFiles, path: str) -> str:

@@ -40,7 +40,8 @@ def find_sample_compose_file(files: RepoFiles) -> str | None:
 
     A file that bind-mounts the source code is for development and does not count.
     """
-    by_suffix = {found[1]: path for path in files.paths(depth=1) if (found := _SAMPLE_FILE.fullmatch(path))}
+    paths = files.paths(files.base, 1)
+    by_suffix = {found[1]: path for path in paths if (found := _SAMPLE_FILE.fullmatch(posixpath.basename(path)))}
     path = next((by_suffix[suffix] for suffix in _SAMPLE_SUFFIXES if suffix in by_suffix), None)
     return None if path is None or _MOUNTS_CODE.search(files.text(path) or "") else path
 
@@ -52,21 +53,18 @@ _SAMPLE_FILE = re.compile(rf"(?:docker-)?compose[.-]({'|'.join(_SAMPLE_SUFFIXES)
 
 def find_deployment_compose_file(files: RepoFiles) -> str | None:
     """Find the Compose file in the only deployment directory that has one, or else in `src`."""
-    found = [path for path in files.find_by_name(COMPOSE_FILE_NAMES, depth=2) if "/" in path]
-    directories = {posixpath.dirname(path): path for path in reversed(found)}
+    found = files.find_by_name(COMPOSE_FILE_NAMES, depth=2)
+    directories = {posixpath.dirname(files.strip_base(path)): path for path in reversed(found)}
     deployment_dirs = [directory for directory in directories if directory.lower() in DEPLOYMENT_DIRS]
     return directories[deployment_dirs[0]] if len(deployment_dirs) == 1 else directories.get("src")
 
 
 def find_subproject_compose_file(files: RepoFiles) -> str | None:
     """Find the Compose file of the only directory that has one, such as a backend next to a front end."""
-    found = [
-        path
-        for path in files.find_by_name(COMPOSE_FILE_NAMES, depth=4)
-        if not is_auxiliary_dir(posixpath.dirname(path))
-    ]
+    local = {files.strip_base(path): path for path in files.find_by_name(COMPOSE_FILE_NAMES, depth=4)}
+    found = [path for path in local if not is_auxiliary_dir(posixpath.dirname(path))]
     found = [path for path in found if path.count("/") == 1] or found
-    return found[0] if len({posixpath.dirname(path) for path in found}) == 1 else None
+    return local[found[0]] if len({posixpath.dirname(path) for path in found}) == 1 else None
 
 
 def find_override_files(files: RepoFiles, path: str) -> list[str]:

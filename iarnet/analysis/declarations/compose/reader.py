@@ -47,6 +47,7 @@ from iarnet.analysis.declarations.interpolation import LayeredVariables, Variabl
 from iarnet.analysis.declarations.quantities import is_memory_only_reserved
 from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node
 from iarnet.analysis.directory_roles import find_manifests
+from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES, is_portable_env_value
 from iarnet.analysis.generated_secrets import SAMPLE_KEY, fill_secret_file, is_generatable_secret_key
 from iarnet.analysis.image_source_dirs import find_image_source_dir
@@ -79,19 +80,15 @@ class ComposeReader:
         """Return the services as components, or None if there is no usable Compose file."""
         if selected := find_selected_compose_files(files):
             return _ProjectTranslator(files, selected[0], selected).read()
-        path = next((name for name in COMPOSE_FILE_NAMES if files.exists(name)), None)
-        if path:
+        paths = (join_path(files.base, name) for name in COMPOSE_FILE_NAMES)
+        if path := next(filter(files.exists, paths), None):
             top_level = _ProjectTranslator(files, path).read()
             return _development_only_result(path) if _is_development_only(files, top_level) else top_level
         if fallback := find_sample_compose_file(files) or find_deployment_compose_file(files):
             return _read_fallback(files, fallback)
         subproject = find_subproject_compose_file(files)
         found = _read_fallback(files, subproject) if subproject else None
-        if (
-            found is None
-            or subproject is None
-            or any(_is_external_network_warning(warning) for warning in found.warnings)
-        ):
+        if found is None or subproject is None or any(map(_is_external_network_warning, found.warnings)):
             return None
         return replace(found, scope_dir=dirname(subproject))
 
@@ -138,7 +135,7 @@ def _read_fallback(files: RepoFiles, path: str) -> DeclarationResult | None:
     runs_own_code = len(images) < len(found.components) or any(
         find_image_source_dir(files, i, name) for name, i in images.items()
     )
-    has_project = bool(find_manifests(files, ".", 6) or find_runnable_dockerfiles(files))
+    has_project = bool(find_manifests(files, None, 6) or find_runnable_dockerfiles(files))
     return found if (runs_own_code or not has_project) and all(files.paths(root) for root in roots if root) else None
 
 

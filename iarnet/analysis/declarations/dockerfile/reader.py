@@ -22,7 +22,12 @@ from iarnet.analysis.declarations.dockerfile.stages import (
     read_dockerfile_stages,
 )
 from iarnet.analysis.declarations.dockerfile.unbuilt_frontend import find_unbuilt_frontend
-from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, is_auxiliary_dir
+from iarnet.analysis.directory_roles import (
+    DEPLOYMENT_DIRS,
+    find_manifests,
+    has_manifest,
+    is_auxiliary_dir,
+)
 from iarnet.analysis.ecosystems.manifests import list_parents
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
@@ -56,7 +61,7 @@ class DockerfileReader:
         plain = {posixpath.dirname(path) or "." for path in _candidates(files) if is_default_dockerfile(path)}
         for path in _candidates(files):
             directory = infer_project_directory(files, path)
-            name = _label(path, directory)
+            name = _label(files.strip_base(path), files.strip_base(directory))
             other = (
                 directory != (posixpath.dirname(path) or ".") and directory in plain and not dockerfile_variant(path)
             )
@@ -160,10 +165,9 @@ def _candidates(files: RepoFiles) -> list[str]:
 def _prefer_primary(files: RepoFiles, paths: list[str]) -> list[str]:
     """Prefer Dockerfiles next to source code. Otherwise use packaging Dockerfiles that serve the root project."""
     primary = [path for path in paths if not _is_auxiliary(files, path)]
-    packaging = (
-        path for path in paths if _PACKAGING_DIRECTORY.match(path) and infer_project_directory(files, path) == "."
-    )
-    return primary or [path for path in packaging if _is_buildable_server(files, path)]
+    packaging = (path for path in paths if _PACKAGING_DIRECTORY.match(files.strip_base(path)))
+    serving = (path for path in packaging if files.strip_base(infer_project_directory(files, path)) == ".")
+    return primary or [path for path in serving if _is_buildable_server(files, path)]
 
 
 _PACKAGING_DIRECTORY = re.compile(r"^(?:build|contrib|extras?|hack|infra|packaging|scripts|setup)/")
@@ -173,7 +177,7 @@ def _is_auxiliary(files: RepoFiles, path: str) -> bool:
     """Return whether the Dockerfile is in an auxiliary directory and builds a project located elsewhere."""
     directory = posixpath.dirname(path) or "."
     return (
-        is_auxiliary_dir(directory)
+        is_auxiliary_dir(files.strip_base(directory))
         and infer_project_directory(files, path) != directory
         and posixpath.basename(directory).lower() not in DEPLOYMENT_DIRS
     )

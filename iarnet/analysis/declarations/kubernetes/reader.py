@@ -160,7 +160,7 @@ def _match_to_sources(
 
 def _could_build(files: RepoFiles, directory: str, declared: DeclaredComponent) -> bool:
     """Return whether the directory has a generic name, or mentions the workload's port or image."""
-    if directory == "." or posixpath.basename(directory).lower() in _GENERIC_DIRS:
+    if directory in (".", files.base) or posixpath.basename(directory).lower() in _GENERIC_DIRS:
         return True
     words = (_image_name(declared), *(str(port.port) for port in declared.facts.get("ports", ())))
     matches = files.grep(rf"\b(?:{'|'.join(words)})\b", directory, literals=words)

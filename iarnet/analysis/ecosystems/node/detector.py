@@ -129,7 +129,8 @@ def _monorepo_framework(member: MonorepoApp, project: NodeProject) -> NodeFramew
 
 def _add_library_facts(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> None:
     """Add the environment variables and named ports of the workspace libraries that the service imports."""
-    for directory in find_workspace_libraries(files, project.context, project.root):
+    workspace = project.working_dir if project.monorepo_build else project.context
+    for directory in find_workspace_libraries(files, workspace, project.root):
         library_facts = files.memoize(
             f"node {directory} False", partial(scan_node_sources, files, directory, fastify=False)
         )
@@ -360,7 +361,7 @@ def _build_options(
 ) -> NodeBuild:
     executable = next(iter(start_commands.split_command(process.command)), "")
     build_args = sorted({read.name for read in facts.env if read.name.startswith(BROWSER_ENV_PREFIXES)})
-    directory = "." if project.working_dir == project.context else strip_root_prefix(project.context, project.root)
+    directory = strip_root_prefix(project.context, project.working_dir)
     has_manifest = bool(project.manifests)
     script = None if project.monorepo_build else _build_script(project, framework)
     needs_build = process.serving.output or process.serving.start or process.command.startswith("node dist/")

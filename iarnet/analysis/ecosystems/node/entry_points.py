@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from posixpath import dirname, normpath
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.directory_roles import has_manifest
+from iarnet.analysis.directory_roles import find_manifests
 from iarnet.analysis.dockerfiles import static_site
 from iarnet.analysis.ecosystems.entry_ranking import (
     PROGRAM_NAMES,
@@ -24,6 +24,7 @@ from iarnet.analysis.ecosystems.manifests import (
     get_nested_string,
     join_path,
     list_file_names,
+    list_parents,
     strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.node.frameworks import (
@@ -36,11 +37,12 @@ from iarnet.analysis.ecosystems.node.frameworks import (
     lacks_production_start_script,
     plan_node_serving,
 )
-from iarnet.analysis.ecosystems.node.manifests import NodeProject, has_workspaces
+from iarnet.analysis.ecosystems.node.manifests import NodeProject, has_workspaces, read_node_project
 from iarnet.analysis.ecosystems.node.monorepo_apps import MonorepoApp, is_nx_library, list_monorepo_apps
 from iarnet.analysis.ecosystems.node.source_scanner import SCRIPT_SUFFIXES, find_relative_imports, read_node_sources
 from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 from iarnet.analysis.ecosystems.start_commands import split_command
+from iarnet.analysis.readme_instructions import read_readme
 
 _PROGRAM_DIRS = ("", "src", "server", "app")
 """Where a conventional name marks a program. Elsewhere, such a file is often a script for the browser."""
@@ -97,7 +99,7 @@ def infer_project_without_manifest(files: RepoFiles, root: str, start: str | Non
         start or re.search(r"createServer|require\(|\.listen\(", files.text(join_path(root, n)) or "") for n in named
     )
     found = "index.html" not in file_names and (runs or find_loose_server(files, root, SCRIPT_SUFFIXES, _SERVER_CALL))
-    return NodeProject(root, root, {}) if found or _find_started_file(files, root, start or "") else None
+    return NodeProject(root, root, root, {}) if found or _find_started_file(files, root, start or "") else None
 
 
 def _find_started_file(files: RepoFiles, root: str, command: str) -> str | None:
@@ -270,7 +272,7 @@ def _readme_process(files: RepoFiles, project: NodeProject, facts: SourceScanRes
     """Return the script that the README tells users to run, for a server without a `start` script."""
     if not facts.listeners or "start" in project.scripts:
         return None
-    readme = (files.text(join_path(project.root, "README.md")) or "")[:100_000]
+    readme = read_readme(files, project.root)[1]
     for name in re.findall(r"\b(?:npm run|yarn(?: run)?|pnpm(?: run)?|bun run) ([\w:.-]{1,60})", readme):
         if _RUNTIME_COMMAND.search(project.scripts.get(name, "")) and not _DEV_SCRIPT_NAME.search(name):
             return NodeProcess(
@@ -360,19 +362,20 @@ def _is_runnable(files: RepoFiles, project: NodeProject) -> bool:
 def _is_standalone_package(files: RepoFiles, project: NodeProject) -> bool:
     """Return whether this is the repository's only package and is not published, so that it is meant to be run.
 
-    A package inside a project in another language doesn't count, as it may only hold that project's assets.
+    A package inside another project doesn't count, as it may only hold that project's assets. A workspace that only
+    starts its members is no such project.
     """
-    if project.root != "." and has_manifest(files, "."):
-        return False
-    if has_workspaces(files, project.root, project.package):
-        return True
-    return _PUBLISHING_FIELDS.isdisjoint(project.package) and _is_only_package(files, project)
+    for path in (path for directory in list_parents(project.root) for path in find_manifests(files, directory, 1)):
+        outer = read_node_project(files, dirname(path) or ".", EvidenceCollector())
+        if not (outer and outer.manifest_path == path and _is_monorepo_root(files, outer)):
+            return False
+    is_application = _PUBLISHING_FIELDS.isdisjoint(project.package) and _is_only_package(files, project)
+    return is_application or has_workspaces(files, project.root, project.package)
 
 
 def _is_only_package(files: RepoFiles, project: NodeProject) -> bool:
-    if project.context != project.root:
-        return False
-    return not any("/" in path and path != project.manifest_path for path in files.find_by_name(("package.json",)))
+    directories = {dirname(path) or "." for path in files.find_by_name(("package.json",))}
+    return directories <= {project.root, *list_parents(project.root)}
 
 
 def _is_server_application(files: RepoFiles, project: NodeProject) -> bool:

@@ -44,6 +44,7 @@ class NodeProject:
     """A Node.js package and its place in a workspace.
 
     Attributes:
+        working_dir: The directory with the manifest, in which the project is built and started.
         context: The directory with the lock file: `root`, or the root of its workspace.
         package: The parsed manifest.
         manager_version: The package manager's version, if it matters.
@@ -58,6 +59,7 @@ class NodeProject:
     """
 
     root: str
+    working_dir: str
     context: str
     package: dict[str, Any]
     manager: str = "npm"
@@ -82,11 +84,6 @@ class NodeProject:
     def manifest_path(self) -> str:
         """The path of the manifest."""
         return join_path(self.working_dir, self.manifest)
-
-    @property
-    def working_dir(self) -> str:
-        """The directory in which the project is built and started."""
-        return self.context if self.monorepo_build else self.root
 
     @property
     def runtime_dependencies(self) -> set[str]:
@@ -132,7 +129,7 @@ def read_node_project(files: RepoFiles, root: str, evidence: EvidenceCollector) 
         return None
     package = read_json(files, join_path(root, name), strict=True)
     context = _workspace_root(files, root) or root
-    project = NodeProject(root, context, package, manifest=name)
+    project = NodeProject(root, root, context, package, manifest=name)
     project.dependencies = {str(name) for name in get_nested_mapping(package, "dependencies")}
     project.dev_dependencies = {str(name) for name in get_nested_mapping(package, "devDependencies")}
     project.scripts = {
@@ -165,18 +162,12 @@ def read_node_project(files: RepoFiles, root: str, evidence: EvidenceCollector) 
 
 def find_parent_dependencies(files: RepoFiles, project: NodeProject) -> dict[str, str]:
     """Return the version range of each package that only a parent directory declares; Node.js resolves these too."""
-    if project.root == "." or project.context != project.root:
+    if project.context != project.root:
         return {}
-    directories = [
-        directory for directory in list_parents(project.root) if files.exists(join_path(directory, "package.json"))
-    ]
-    package = read_json(files, join_path(directories[0], "package.json")) if directories else {}
-    ranges = {} if has_workspaces(files, ".", package) else get_nested_mapping(package, "dependencies")
-    return {
-        str(name): str(version_range)
-        for name, version_range in ranges.items()
-        if name not in project.all_dependencies
-    }
+    parent = next((each for each in list_parents(project.root) if files.exists(join_path(each, "package.json"))), "")
+    package = read_json(files, join_path(parent, "package.json")) if parent else {}
+    ranges = {} if has_workspaces(files, parent, package) else get_nested_mapping(package, "dependencies")
+    return {str(name): str(wanted) for name, wanted in ranges.items() if name not in project.all_dependencies}
 
 
 def _inherited_dependencies(files: RepoFiles, project: NodeProject) -> set[str]:

@@ -17,6 +17,7 @@ from iarnet.analysis.ecosystems.manifests import (
     list_file_names,
     list_parents,
     read_json,
+    strip_root_prefix,
 )
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, read_node_project, record_dependencies
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries, list_import_specifiers
@@ -131,7 +132,7 @@ def _nx_app(
     if is_nx_library(files, root) or root.endswith("-e2e") or (root == context and "executor" not in target):
         return None
     tool, text = _build_tool(files, root, target)
-    inside = root if context == "." else root[len(context) + 1 :]
+    inside = strip_root_prefix(context, root)
     output = _output_dir(target, text, inside)
     options = get_nested_mapping(target, "options")
     production = "production" in get_nested_mapping(target, "configurations") and "defaultConfiguration" not in target
@@ -181,7 +182,8 @@ def read_monorepo_project(files: RepoFiles, app: MonorepoApp, evidence: Evidence
 
     Packages that no application imports, such as database drivers, are kept for servers.
     """
-    project = read_node_project(files, app.context, EvidenceCollector()) or NodeProject(app.root, app.context, {})
+    project = read_node_project(files, app.context, EvidenceCollector())
+    project = project or NodeProject(app.root, app.context, app.context, {})
     imported = _imported_packages(files, app.context, app.root)
     others = [each for each in list_monorepo_apps(files, app.context) if each != app.root]
     unused = set().union(*(_imported_packages(files, app.context, root) for root in others)) - imported

@@ -18,12 +18,13 @@ from iarnet.analysis.ecosystems.entry_ranking import (
     select_entry_point,
 )
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, strip_root_prefix
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, list_parents, strip_root_prefix
 from iarnet.analysis.ecosystems.python.import_graph import find_direct_imports
 from iarnet.analysis.ecosystems.python.module_names import find_manage_script, resolve_module_name
 from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule, get_string_literal
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers
+from iarnet.analysis.readme_instructions import read_readme
 from iarnet.models.component import ComponentKind
 
 ENTRY_FILES = tuple(f"{name}.py" for name in ENTRY_NAMES)
@@ -369,12 +370,8 @@ def _web_app_process(
 
 def _launcher_script(root: str, module: PythonModule, modules: list[PythonModule]) -> str | None:
     """Return a main script that is named after the application's package, and so sets it up and serves it."""
-    package, _, inside = strip_root_prefix(root, module.path).partition("/")
-    return (
-        f"{package}.py"
-        if inside and any(m.is_main and m.path == join_path(root, f"{package}.py") for m in modules)
-        else None
-    )
+    scripts = {f"{package}.py" for package in list_parents(module.path) if package != root}
+    return next((strip_root_prefix(root, m.path) for m in modules if m.is_main and m.path in scripts), None)
 
 
 def _select_web_app(module: PythonModule) -> PythonAppObject | None:
@@ -420,9 +417,7 @@ def _streamlit_process(
 
 def _readme_streamlit_file(files: RepoFiles, root: str) -> str | None:
     """Return the file that the README passes to `streamlit run`; it may not import Streamlit itself."""
-    text = "".join(
-        (files.text(join_path(directory, "README.md")) or "")[:100_000] for directory in dict.fromkeys((root, "."))
-    )
+    text = read_readme(files, root)[1] + read_readme(files, files.base)[1]
     candidates = (
         path
         for argument in re.findall(r"streamlit run ([\w./-]{1,200}\.py)\b", text)

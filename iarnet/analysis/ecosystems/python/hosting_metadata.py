@@ -4,10 +4,13 @@ https://huggingface.co/docs/hub/spaces-config-reference, https://huggingface.co/
 """
 
 import re
+import shlex
 from dataclasses import dataclass
+from posixpath import basename
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import join_path
+from iarnet.analysis.ecosystems.manifests import join_path, strip_root_prefix
+from iarnet.analysis.readme_instructions import read_readme
 
 _FRONT_MATTER = re.compile(r"\A\ufeff?---[ \t]*\r?\n(.{0,5000}?)\n---", re.DOTALL)
 _FIELD = re.compile(
@@ -29,11 +32,13 @@ class HuggingFaceSpace:
 
 def read_huggingface_space_config(files: RepoFiles, root: str) -> HuggingFaceSpace | None:
     """Return the Space that the front matter of `README.md` describes, or None."""
-    front_matter = _FRONT_MATTER.match((files.text(join_path(root, "README.md")) or "")[:10_000])
+    front_matter = _FRONT_MATTER.match(read_readme(files, root)[1])
     fields = dict(_FIELD.findall(front_matter[1])) if front_matter else {}
     sdk, file, version = fields.get("sdk", ""), fields.get("app_file", "app.py"), fields.get("sdk_version", "")
-    if sdk not in ("gradio", "streamlit") or not files.exists(join_path(root, file)):
+    found = sorted(files.find_by_name((basename(file),), root), key=lambda p: (p != join_path(root, file), len(p)))
+    if sdk not in ("gradio", "streamlit") or not found:
         return None
+    file = shlex.quote(strip_root_prefix(root, found[0]))
     start = f"python {file}" if sdk == "gradio" else f"streamlit run {file} {_STREAMLIT_OPTIONS}"
     return HuggingFaceSpace(sdk, start, f"{sdk}=={version}" if version else sdk, fields.get("python_version", ""))
 

@@ -34,7 +34,28 @@ EXPRESS = {
     "server.js": "new Pool({connectionString: process.env.DATABASE_URL})\nrequire('express')().listen(4000)\n",
     "worker.js": "setInterval(() => fetch(process.env.FEED), 1000)\n",
 }
+TOP_LEVEL = ("README.md", "requirements.txt", "pyproject.toml")
 NEST_APP = {"type": "application", "root": "apps/users"}
+NEST = {
+    "package.json": '{"dependencies": {"@nestjs/core": "10"}}',
+    "nest-cli.json": json.dumps({"monorepo": True, "projects": {"users": NEST_APP}}),
+    "tsconfig.json": '{"compilerOptions": {"paths": {"@app/mail": ["libs/mail/src"]}}}',
+    "libs/mail/src/index.ts": "export const sender = process.env.SENDER ?? 'shop'\n",
+    "apps/users/src/main.ts": "import { sender } from '@app/mail'\n"
+    "const app = await NestFactory.create(Users)\nawait app.listen(3001)\n",
+}
+NX = {
+    "package.json": '{"dependencies": {"express": "4"}, "devDependencies": {"nx": "19"}}',
+    "nx.json": "{}",
+    "apps/orders/project.json": '{"name": "orders", "targets": {"build": {"executor": "@nx/esbuild:esbuild"}}}',
+    "apps/orders/src/main.ts": "import express from 'express'\nexpress().listen(3002)\n",
+}
+GO = {"go.mod": "module example.org/notes\n", "main.go": "package main\nfunc main() { serve() }\n"}
+GO_IMAGE = 'FROM golang\nCOPY go.mod main.go ./\nRUN go build -o /notes\nEXPOSE 5230\nCMD ["/notes"]\n'
+
+
+def move(files: Files, directory: str, keep: Callable[[str], bool] = lambda _: False) -> Files:
+    return {path if keep(path) else f"{directory}/{path}": text for path, text in files.items()}
 
 
 def read_example(name: str) -> Files:
@@ -59,28 +80,44 @@ PROJECTS: dict[str, Files] = {
         "deno.json": '{"tasks": {"start": "deno run -A main.ts"}}',
         "main.ts": "Deno.serve({ port: 8001 }, h)\n",
     },
-    "nest": {
-        "package.json": '{"dependencies": {"@nestjs/core": "10"}}',
-        "nest-cli.json": json.dumps({"monorepo": True, "projects": {"users": NEST_APP}}),
-        "apps/users/src/main.ts": "const app = await NestFactory.create(Users)\nawait app.listen(3001)\n",
+    "nest": NEST,
+    "nx": NX,
+    "no start script": {"package.json": '{"main": "poll.js"}', "poll.js": "setInterval(poll, 1000)\n"},
+    "assets": FLASK | {"theme/package.json": '{"main": "menu.js"}', "theme/menu.js": "document.title = 'a'\n"},
+    "python launcher": {
+        "requirements.txt": "flask\n",
+        "shelf/__init__.py": FLASK["app.py"],
+        "shelf.py": "from shelf import app\nif __name__ == '__main__': serve(app)\n",
+        "README.md": "Open http://localhost:8093.\n",
+    },
+    "space": {
+        "requirements.txt": "pandas\n",
+        "page.py": "import view\n",
+        "README.md": "---\nsdk: streamlit\napp_file: page.py\n---\n",
+    },
+    "docker run": GO | {"Dockerfile": GO_IMAGE, "README.md": "docker run -v notes:/var/notes me/notes\n"},
+    "packaging": GO | {"scripts/Dockerfile": GO_IMAGE},
+    "examples": FLASK | move(EXPRESS, "examples/shop"),
+    "compose": move(FLASK, "shop")
+    | {
+        ".env": "COMPOSE_FILE=compose.yaml:live.yaml\n",
+        "compose.yaml": "services: {shop: {image: me/shop, ports: ['4000']}}",
+        "live.yaml": "services: {cache: {image: 'redis:7'}}",
     },
 }
-
-
-def move(files: Files, directory: str, keep: Callable[[str], bool] = lambda _: False) -> Files:
-    return {path if keep(path) else f"{directory}/{path}": text for path, text in files.items()}
 
 
 def relocate(files: Files) -> Iterator[tuple[str, Files]]:
     """Yield the name and the files of each layout that the project can have."""
     for directory in ("src", "backend", "apps/x", "demo"):
         yield directory, move(files, directory)
+    yield "src below documents", move(files, "src", lambda path: path == "README.md") | {"tests/data.json": "{}"}
     if "Procfile" not in files and files.keys() & {"requirements.txt", "pyproject.toml"}:
         for directory in ("src", "backend/code"):
-            yield f"code in {directory}", move(files, directory, lambda path: not path.endswith(".py"))
+            yield f"code in {directory}", move(files, directory, lambda path: path in TOP_LEVEL)
     for name in ("api", "store-front", "demo"):
         member = move(files, f"packages/{name}")
-        if "server.js" in files:
+        if "package.json" in files and "workspaces" not in files["package.json"]:
             yield f"npm member {name}", member | {"package.json": '{"workspaces": ["packages/*"]}'}
             yield (
                 f"pnpm member {name}",
@@ -137,6 +174,15 @@ def test_renaming_a_workspace_member_keeps_components_and_variables(member: str,
     assert values[1] == {
         key: value and value.replace(f"//{member}:", f"//{name}:") for key, value in values[0].items()
     }
+
+
+@pytest.mark.parametrize(("files", "build"), [(NEST, '"nest", "build", "users"'), (NX, '"nx", "build", "orders"')])
+def test_monorepo_in_a_workspace_is_built_in_its_own_directory(files: Files, build: str) -> None:
+    workspace = move(files, "packages/api") | {"package.json": '{"workspaces": ["packages/*"]}'}
+    (image,) = (component.build for component in analyze_files(workspace).components)
+    assert image
+    assert image.context == "."
+    assert f'WORKDIR /app/packages/api\nRUN ["npx", {build}]' in (image.dockerfile_inline or "")
 
 
 def test_django_in_src_of_a_dockerfile_keeps_its_worker_and_key() -> None:
