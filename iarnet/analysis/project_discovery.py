@@ -91,9 +91,7 @@ class ProjectDetector:
     def _resolve_script(self, script: ProjectProfile) -> ProjectProfile:
         """Return the project that a one-command shell script starts; its entry file has an unusual name."""
         name = (script.start_command or "").rpartition(" ")[2]
-        command = extract_script_command(
-            self._files.text(posixpath.normpath(posixpath.join(script.root, name))) or ""
-        )
+        command = extract_script_command(self._files.text(posixpath.normpath(join_path(script.root, name))) or "")
         is_known_tool = next(iter(words_of(command)), "") in ECOSYSTEM_BY_EXECUTABLE
         project = self(script.root, command) if is_known_tool else None
         return project if project and project.runnable and project.ecosystem != "shell" else script
@@ -162,11 +160,7 @@ def discover_projects(
     edges = _assign_declarations(files, readers, directories, app)
     ranks = {path: _rank_directory(files, detect_project, path) for path in directories}
     for rank in range(3):
-        roots = _choose_roots(
-            files,
-            {path: directories[path] for path in directories if ranks[path] == rank},
-            detect_project,
-        )
+        roots = _choose_roots(files, {p: directories[p] for p in directories if ranks[p] == rank}, detect_project)
         declared = [*app.drafts, *(to_component_draft(c, "") for root in roots for c in root.dockerfiles)]
         for directory in roots:
             is_declared = directory.dockerfiles or directory.processes
@@ -209,9 +203,12 @@ def find_directory_owner(files: RepoFiles, drafts: Sequence[ComponentDraft], dir
         if not draft.facts.get("ports") or find_service_by_image(draft.facts.get("image", "")):
             paths = [path for path in paths if path != "."]
         paths += draft.profile.frontend_dirs if draft.profile else ()
-        if draft.profile and draft.profile.framework == "django":
-            script = find_manage_script(files, draft.profile.root)
-            paths += [directory] if script == f"{directory}/manage.py" and directory != draft.root else []
+        if draft.profile and draft.profile.language == "python" and _is_ancestor(draft.profile.root, directory):
+            # A `manage.py` is the project's own if Django runs it, or if it is a module of one of its packages.
+            script = f"{directory}/manage.py"
+            is_run = draft.profile.framework == "django" and find_manage_script(files, draft.profile.root) == script
+            is_module = files.exists(f"{directory}/__init__.py") and find_manifests(files, directory, 1) == [script]
+            paths += [directory] if is_run or is_module else []
         if build := draft.build:
             sources = list_copied_paths(files, build.dockerfile) if build.dockerfile else ()
             paths += {posixpath.normpath(f"{build.context}/{source}") for source in sources} - {build.context}
@@ -223,10 +220,8 @@ def find_directory_owner(files: RepoFiles, drafts: Sequence[ComponentDraft], dir
 
 
 def _is_declared(app: AppDraft, directory: str) -> bool:
-    declared_dirs = (
-        {app.declared_dir, *(draft.root for draft in app.drafts)} - {"", ".", None} if app.declared_dir else set()
-    )
-    return any(directory == path or _is_ancestor(path or "", directory) for path in declared_dirs)
+    declared_dirs = {app.declared_dir, *(draft.root for draft in app.drafts)} - {"", ".", None}
+    return bool(app.declared_dir) and not declared_dirs.isdisjoint((directory, *list_parents(directory)))
 
 
 def _candidate_directories(files: RepoFiles) -> dict[str, _Directory]:

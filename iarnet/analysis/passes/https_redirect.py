@@ -1,27 +1,21 @@
 """Applications that redirect every request to HTTPS because they expect a TLS-terminating proxy.
 
 The gateway terminates TLS and redirects to HTTPS itself, but only on domains with a certificate. On any other
-address, such an application is unreachable. The redirect is disabled for Rails; other frameworks get a warning.
+address, such an application is unreachable. The redirect is disabled for Rails; the smoke test reports the others.
 """
 
 import re
-from posixpath import dirname, join, normpath
+from posixpath import join, normpath
 
-from iarnet.analysis.app_draft import AppDraft, ComponentDraft
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
-from iarnet.analysis.directory_roles import is_auxiliary_dir
 from iarnet.models.container import ContainerFile
 from iarnet.models.source_rewrite import SourceRewrite
 
 _RAILS_PRODUCTION_CONFIG = "config/environments/production.rb"
 _RAILS_FORCE_SSL = re.compile(r"^[ \t]{0,40}(config\.(?:force|assume)_ssl)[ \t]{0,9}=[ \t]{0,9}true\b", re.MULTILINE)
-_REDIRECT_PATTERNS = (
-    r"^[ \t]{0,40}(SECURE_SSL_REDIRECT)\s?=\s?(?:True|not DEBUG)\b",
-    r"(redirect)\([^)\n]{0,40}(?:[\"'`]https://[\"'`]\s?\+\s?\(?|`https://\$\{)req(?:uest)?\b",
-)
-"""Django's redirect setting, and the common hand-written Express middleware."""
 _RAILS_INITIALIZER = """# The gateway terminates TLS and handles redirects to HTTPS.
 Rails.application.config.assume_ssl = false
 Rails.application.config.force_ssl = false
@@ -29,7 +23,7 @@ Rails.application.config.force_ssl = false
 
 
 def disable_https_redirect(files: RepoFiles, app: AppDraft) -> None:
-    """Disable the HTTPS redirect in Rails with an initializer, and warn about it in other frameworks.
+    """Disable the HTTPS redirect in Rails with an initializer.
 
     Initializers run after the environment configuration, so they override it.
     """
@@ -50,19 +44,3 @@ def disable_https_redirect(files: RepoFiles, app: AppDraft) -> None:
                 SourceRewrite(file=path, line=line, old=found[0].strip(), new=new, reason=reason, container_file=file)
             )
             draft.add_evidence(FieldEvidence("files", new, path, line), "force_https")
-        elif draft.profile and draft.kind in SERVER_KINDS:
-            _warn_about_redirect(files, draft)
-
-
-def _warn_about_redirect(files: RepoFiles, draft: ComponentDraft) -> None:
-    matches = (
-        match
-        for pattern in _REDIRECT_PATTERNS
-        for match in files.grep(
-            pattern, draft.root or ".", (".py", ".js", ".ts"), literals=("SSL_REDIRECT", "https://")
-        )
-    )
-    first = next((match for match in matches if not is_auxiliary_dir(dirname(match.local_path))), None)
-    if first:
-        message = f"{draft.name} redirects to HTTPS, which requires a domain. See `iarnet domains create --help`."
-        draft.warn("https-redirect", message, first.path, first.line)

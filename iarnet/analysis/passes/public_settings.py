@@ -37,16 +37,16 @@ def review_public_settings(files: RepoFiles, app: AppDraft) -> None:
 
 def _warn_about_fixed_key(files: RepoFiles, draft: ComponentDraft) -> None:
     literals = ("ecret", "SECRET", "jwt", "JWT", "igningKey", "SIGNING", "CookieStore", "SignedString")
+    root = draft.root or "."
     has_key = any((each.secret or "").startswith("keys/") for each in draft.env.values())
-    for match in files.grep(f"(?:{_FIXED_KEY}){_LITERAL}", draft.root or ".", _SUFFIXES, literals=literals):
-        is_test = (
-            "test" in match.local_path.lower()
-            or ".spec." in match.path
-            or is_auxiliary_dir(dirname(match.local_path))
-        )
+    for match in files.grep(f"(?:{_FIXED_KEY}){_LITERAL}", root, _SUFFIXES, literals=literals):
+        is_test = re.search(r"(?i)test|\.spec\.", match.local_path) or is_auxiliary_dir(dirname(match.local_path))
         # Next to a generated key, a literal in a Python class belongs to another configuration.
         is_unused = has_key and match.path.endswith(".py") and match.text[0].isspace()
-        if not (is_test or is_unused) and _SIGNING_CODE.search(files.text(match.path) or ""):
+        # A setting is only a default if a script passes the variable of that name to the program.
+        name = match.text.partition("=")[0].strip()
+        is_default = name in draft.env and any(files.grep(rf"\$\{{?{re.escape(name)}\b", root, (".sh",)))
+        if not (is_test or is_unused or is_default) and _SIGNING_CODE.search(files.text(match.path) or ""):
             message = (
                 f"{draft.name}: a signing key is in the repository, so whoever reads it can forge sessions. Read it "
                 "from the variable SECRET_KEY, without a default, and IARNet generates a key. That ends all sessions."

@@ -29,30 +29,3 @@ def test_disables_rails_redirect(settings: str, more: dict[str, str], workdir: s
 @pytest.mark.parametrize("settings", ["# config.force_ssl = true", 'config.force_ssl = ENV["TLS"]', ""])
 def test_rails_without_redirect_is_unchanged(settings: str) -> None:
     assert analyze_rails(settings, IMAGE).files == ()
-
-
-EXPRESS = "const app = require('express')()\napp.listen(3000)\n"
-
-
-@pytest.mark.parametrize(
-    ("code", "warned"),
-    [
-        ("res.redirect('https://' + (req.hostname || 'example.org') + req.url)", True),
-        ("res.redirect(301, `https://${req.headers.host}${req.url}`)", True),
-        ("res.redirect('https://example.org/login')", False),
-    ],
-)
-def test_warns_about_express_redirect(code: str, warned: bool) -> None:
-    files = {"package.json": '{"dependencies": {"express": "4"}, "scripts": {"start": "node a.js"}}'}
-    warnings = analyze(InMemorySourceTree({**files, "a.js": f"{EXPRESS}app.use((req, res) => {code})\n"})).warnings
-    assert ("https-redirect" in {warning.code for warning in warnings}) is warned
-
-
-@pytest.mark.parametrize(("value", "warned"), [("True", True), ("not DEBUG", True), ("False", False)])
-def test_warns_about_django_redirect(value: str, warned: bool) -> None:
-    start = "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')"
-    files = {"requirements.txt": "django\n", "manage.py": start, "shop/wsgi.py": "application = 1"}
-    found = analyze(
-        InMemorySourceTree({**files, "shop/settings.py": f"if LIVE:\n    SECURE_SSL_REDIRECT = {value}\n"})
-    )
-    assert ("https-redirect" in {warning.code for warning in found.warnings}) is warned

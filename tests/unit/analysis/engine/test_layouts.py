@@ -218,6 +218,22 @@ def test_site_in_a_servers_image_is_not_left_out(manifest: str, step: str, is_le
     assert bool(list_warnings(analyze_files(files))) == is_left_out
 
 
+@pytest.mark.parametrize(("script", "count"), [("echo \"SECRET_KEY = '$SECRET_KEY'\" > ledger.cfg\n", 1), ("", 2)])
+def test_package_with_a_manage_module_and_a_default_key_has_only_true_warnings(script: str, count: int) -> None:
+    files = {
+        "compose.yaml": "services: {web: {build: ., ports: ['8000'], environment: {SECRET_KEY: k7w2xq}}}",
+        "Dockerfile": 'FROM python\nCOPY . .\nCMD ["./boot.sh"]\n',
+        "boot.sh": f"{script}gunicorn ledger.web:app\n",
+        "requirements.txt": "flask\n",
+        "ledger/__init__.py": "",
+        "ledger/web.py": FLASK["app.py"],
+        "ledger/manage.py": "if __name__ == '__main__': cli()\n",
+        "ledger/defaults.py": "SECRET_KEY = 'k7w2xq'\nSESSION_COOKIE_SECURE = True\n",
+    }
+    codes = [each.code for each in analyze_files(files).warnings if each.severity == "warning"]
+    assert codes == ["committed-key"] * count
+
+
 BOTH = {("weights", "/weights"), ("weights", "/app/weights")}
 
 
