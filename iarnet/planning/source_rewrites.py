@@ -47,6 +47,11 @@ def replace_rewrite_warnings(
     return (*others, *(warning for component in components for warning in _describe_rewrites(component)))
 
 
+def mask_credentials(source: str) -> str:
+    """Mask the credentials in source code for a warning, which is visible to roles that may not read the source."""
+    return _CREDENTIAL.sub("***", source)
+
+
 def _describe_rewrites(component: Component) -> Iterator[AnalysisWarning]:
     name, is_on = component.name, component.rewrite_source
     alike: dict[tuple[str, str], list[SourceRewrite]] = {}
@@ -70,5 +75,4 @@ def _describe_rewrites(component: Component) -> Iterator[AnalysisWarning]:
 
 def _describe_change(rewrite: SourceRewrite) -> str:
     change = f"replaces `{rewrite.old}` with `{rewrite.new}`" if rewrite.old else f"adds {rewrite.new}"
-    # Warnings are visible to roles that may not read the source.
-    return _CREDENTIAL.sub("***", change)
+    return mask_credentials(change)

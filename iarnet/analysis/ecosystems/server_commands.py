@@ -47,6 +47,7 @@ _DJANGO_ADDRESS = re.compile(
 )
 _LOOPBACK_OPTION = re.compile(r"( (?:--host(?:name)?|--bind(?:ing)?|-[bhH])[ =])(?:localhost|127\.0\.0\.1)\b")
 _PACKAGE_SCRIPT = re.compile(r"\b(?:npm|pnpm|yarn|bun|deno) (?:run |run-script |task )?([\w:.-]{1,80})(?: --(?= ))?")
+SHELL_COMMENT = re.compile(r"(?m)(?:^|[ \t])#.*")
 _SHELL_SCRIPT = re.compile(r"(?<!\S)(\S{1,200}\.sh)(?!\S)(.*)")
 _SEVERAL_PROCESSES = re.compile(r"(?<![&>])&(?![&>])|\b(?:nginx|caddy|supervisord|concurrently|run-p|npm-run-all)\b")
 _BACKGROUND_NAME = re.compile(r"(?<![a-z-])(?:worker|consumer|scheduler|cron)s?(?![a-z])")
@@ -104,7 +105,7 @@ def parse_server_command(command: str) -> ServerCommand:
 def bind_server_command(command: str, expanded: str, port: int) -> str:
     """Return a command with the arguments that make its development server listen on `port` on all interfaces.
 
-    `expanded` is the command with the text of its scripts. A server in a shell script cannot be given arguments.
+    `expanded` is the command with the text of its scripts.
     """
     server = parse_server_command(expanded)
     if not server.default or server.starts_several:
@@ -118,10 +119,10 @@ def bind_server_command(command: str, expanded: str, port: int) -> str:
     return head + last
 
 
-def expand_scripts(files: RepoFiles, root: str, command: str) -> str:
+def expand_scripts(files: RepoFiles, root: str, command: str, opened: list[str] | None = None) -> str:
     """Replace the package scripts and shell scripts that a command runs with their text.
 
-    The address in Gunicorn's configuration file is appended as an option.
+    The address in Gunicorn's configuration file is appended as an option. `opened` collects the shell scripts' paths.
     """
     scripts = {**read_json(files, join_path(root, "deno.json")), **read_json(files, join_path(root, "package.json"))}
 
@@ -130,8 +131,10 @@ def expand_scripts(files: RepoFiles, root: str, command: str) -> str:
         return next(filter(None, texts), found[0])[: start_commands.MAX_COMMAND_CHARS]
 
     def expand_shell_script(found: re.Match[str]) -> str:
-        text = _read_named_file(files, root, found[1]).replace("\\\n", " ")
-        text = re.sub(r"(?m)(?:^|[ \t])#.*", "", text).strip()
+        path, text = _read_named_file(files, root, found[1])
+        text = SHELL_COMMENT.sub("", text.replace("\\\n", " ")).strip()
+        if text and opened is not None:
+            opened.append(path)
         return "\n" + re.sub(r"\"?\$\{?@\}?\"?", lambda _: found[2][:500], text) if text else found[0]
 
     for _ in range(_MAX_SCRIPT_DEPTH):
@@ -139,7 +142,7 @@ def expand_scripts(files: RepoFiles, root: str, command: str) -> str:
         command = _SHELL_SCRIPT.sub(expand_shell_script, command, count=9)
     if "gunicorn" in command and not re.search(r" (?:-b|--bind)", command):
         named = re.search(r" (?:-c|--config)[= ](\S{1,200}\.py)", command)
-        config = _read_named_file(files, root, named[1] if named else "gunicorn.conf.py")
+        config = _read_named_file(files, root, named[1] if named else "gunicorn.conf.py")[1]
         if bind := re.search(r"(?m)^bind ?= ?(?:\[?[\"']([\w.:\[\]]{1,80})[\"']|.{0,200})", config):
             return f"{command} --bind {bind[1]}" if bind[1] else command.replace("gunicorn", "configured-server")
     return command
@@ -164,8 +167,8 @@ def replace_listen_port(text: str, old: int, new: int) -> str:
     return re.sub(rf"({before}){old}(?![\w.])", rf"\g<1>{new}", text)
 
 
-def _read_named_file(files: RepoFiles, root: str, path: str) -> str:
-    """Return the text of the only file with the base name of `path`, which may be a path in the image."""
+def _read_named_file(files: RepoFiles, root: str, path: str) -> tuple[str, str]:
+    """Return the path and text of the only file with the base name of `path`, which may be a path in the image."""
     found = files.find_by_name((basename(path),), root, 3)
     exact = [each for each in found if each == join_path(root, path.removeprefix("./"))] or found
-    return (files.text(exact[0]) or "")[:20_000] if len(exact) == 1 else ""
+    return (exact[0], (files.text(exact[0]) or "")[:20_000]) if len(exact) == 1 else ("", "")

@@ -8,8 +8,14 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.dockerfile.stages import read_entrypoint_and_cmd
 from iarnet.analysis.dockerfiles.instructions import needs_shell
-from iarnet.analysis.ecosystems.server_commands import bind_server_command, expand_scripts, parse_server_command
+from iarnet.analysis.ecosystems.server_commands import (
+    SHELL_COMMENT,
+    bind_server_command,
+    expand_scripts,
+    parse_server_command,
+)
 from iarnet.models.source_rewrite import SourceRewrite
+from iarnet.planning.source_rewrites import mask_credentials
 
 _LOOPBACK = "The server listens on localhost only, which is unreachable from outside its container"
 _RULES = (
@@ -51,13 +57,16 @@ def _bind_command(files: RepoFiles, draft: ComponentDraft) -> None:
         return
     root = draft.profile.root if draft.profile else draft.root or "."
     head, _, generated = draft.generated_dockerfile.rpartition("\nCMD ")
-    cmd = read_entrypoint_and_cmd(files, build.dockerfile, build.target)[1] if build.dockerfile else ""
+    entrypoint, cmd = read_entrypoint_and_cmd(files, build.dockerfile, build.target) if build.dockerfile else ("", "")
     is_generated = bool(head) and not build.is_custom and "command" not in draft.facts
     argv = json.loads(generated) if is_generated else draft.facts.get("command", ())
     if not (argv or "entrypoint" in draft.facts) and parse_server_command(expand_scripts(files, root, cmd)).default:
         argv = ("/bin/sh", "-c", cmd) if needs_shell(cmd) else shlex.split(cmd)
     is_script = len(argv) == 3 and argv[1] == "-c"
     command = argv[2] if is_script else shlex.join(argv)
+    whole = f"{' '.join(draft.facts.get('entrypoint', (entrypoint,)))} {command or cmd}"
+    if _bind_script(files, draft, root, whole, port):
+        return
     expanded = expand_scripts(files, root, command)
     if (bound := bind_server_command(command, expanded, port)) == command:
         return
@@ -67,6 +76,22 @@ def _bind_command(files: RepoFiles, draft: ComponentDraft) -> None:
     else:
         draft.facts["command"] = argv
     draft.note("loopback", f"{draft.name} runs `{bound}`, so that it is reachable from outside its container.")
+
+
+def _bind_script(files: RepoFiles, draft: ComponentDraft, root: str, command: str, port: int) -> bool:
+    """Pass the arguments in the last line of a shell script, and return whether that line starts the server."""
+    scripts: list[str] = []
+    expanded = expand_scripts(files, root, command, scripts)
+    lines = SHELL_COMMENT.sub("", (files.text(scripts[-1]) or "")[:20_000]).rstrip().split("\n") if scripts else [""]
+    old = lines[-1].strip().removesuffix('"$@"').removesuffix("$@").rstrip()
+    if old in ("", "exec") or not expanded.rstrip().endswith(expand_scripts(files, root, old)):
+        return False
+    new = bind_server_command(old, expanded, port)
+    rewrite = SourceRewrite(file=scripts[-1], line=len(lines), old=old, new=new, reason=_LOOPBACK)
+    if new != old and not draft.rewrite_lines([rewrite]):
+        message = f"{draft.name}: {_LOOPBACK}. Change the command to `{mask_credentials(new)}`, and commit it."
+        draft.warn("script-address", message, rewrite.file, rewrite.line)
+    return True
 
 
 def _is_default_overridden(draft: ComponentDraft, line: str) -> bool:

@@ -312,3 +312,27 @@ def test_development_server_gets_only_the_arguments_that_it_lacks(
     lines: tuple[str, ...], command: tuple[str, ...] | None
 ) -> None:
     assert (analyze_files(DJANGO | dockerfile(*lines)).components[0].command or None) == command
+
+
+@pytest.mark.parametrize(
+    ("files", "line", "bound"),
+    [
+        (DJANGO, "exec python manage.py runserver # serve", "exec python manage.py runserver 0.0.0.0:8000"),
+        (DJANGO, 'python manage.py runserver 9000 "$@"', "python manage.py runserver 0.0.0.0:9000"),
+        (DJANGO, "python manage.py runserver 0.0.0.0:9000", ""),
+        (package("vite", dev="vite"), "npm run dev", "npm run dev -- --host 0.0.0.0 --port 5173"),
+    ],
+)
+def test_development_server_in_a_shell_script_gets_its_address(files: Files, line: str, bound: str) -> None:
+    files = files | {"boot.sh": f"#!/bin/sh\n# Prepare.\necho starting\n{line}\n\n"}
+    (component,) = analyze_files(files | {"Procfile": "web: sh boot.sh\n"}).components
+    rewrites = [(each.line, each.new) for each in component.rewrites if each.file == "boot.sh"]
+    assert rewrites == ([(4, bound)] if bound else [])
+    warnings = analyze_files(files | dockerfile('ENTRYPOINT ["./boot.sh"]')).warnings
+    assert [f"`{bound}`" in each.message for each in warnings if each.file == "boot.sh"] == [True] * len(rewrites)
+
+
+def test_script_that_runs_its_arguments_is_unchanged() -> None:
+    image = dockerfile('ENTRYPOINT ["./boot.sh"]', 'CMD ["python", "manage.py", "runserver"]')
+    (component,) = analyze_files(DJANGO | image | {"boot.sh": 'echo starting\nexec "$@"\n'}).components
+    assert component.command == ("python", "manage.py", "runserver", "0.0.0.0:8000")
