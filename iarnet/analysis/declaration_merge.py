@@ -32,7 +32,8 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
             return AppDraft(warnings=declaration.warnings, compose_variables=declaration.compose_variables)
         elif declaration.components:
             _adopt_declaration(app, declaration, reader.name)
-            app.declared_dir = _scope_dir(files, declaration)
+            builds_top = any(draft.root in (".", files.base) for draft in app.drafts)
+            app.declared_dir = "" if builds_top else declaration.scope_dir
             if not app.declared_dir and any(_has_code(component) for component in declaration.components):
                 app.declared_by = reader.name
         else:
@@ -60,11 +61,6 @@ def select_readers(files: RepoFiles, readers: Sequence[DeclarationReader]) -> Se
 def read_declaration(files: RepoFiles, reader: DeclarationReader) -> DeclarationResult | None:
     """Return a reader's result, which is computed once per analysis."""
     return files.memoize(f"declaration {reader.name}", lambda: reader.read(files))
-
-
-def _scope_dir(files: RepoFiles, declaration: DeclarationResult) -> str:
-    """Return the directory that the declaration is limited to; `""` if it builds the base directory."""
-    return "" if {".", files.base} & {each.root for each in declaration.components} else declaration.scope_dir
 
 
 def to_component_draft(component: DeclaredComponent, detector: str) -> ComponentDraft:

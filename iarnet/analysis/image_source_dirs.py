@@ -32,13 +32,9 @@ def find_image_source_dir(files: RepoFiles, image: str, component: str = "") -> 
     if backing_services.find_service_by_image(image) is not None:
         return None
     name = backing_services.split_image_reference(image)[0]
-    known, short_name = (
-        files.memoize("directories by image name", lambda: _directories_by_image_name(files)),
-        to_component_name(basename(name)),
-    )
-    if (
-        short_name in _GENERIC_IMAGE_NAMES and short_name not in known
-    ):  # `shop/server` is published by a project named shop
+    known = files.memoize("directories by image name", lambda: _directories_by_image_name(files))
+    short_name = to_component_name(basename(name))
+    if short_name in _GENERIC_IMAGE_NAMES and short_name not in known:  # The project shop publishes `shop/server`.
         short_name = to_component_name(basename(dirname(name)))
     directory = known.get(short_name) or (
         _match_by_suffix(known, short_name, component) if f"-{short_name}".endswith(f"-{component}") else None

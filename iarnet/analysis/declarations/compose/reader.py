@@ -99,15 +99,8 @@ def _is_development_only(files: RepoFiles, found: DeclarationResult) -> bool:
     all_development = all(
         build and dockerfile_variant(build.dockerfile or "") in DEVELOPMENT_VARIANTS for build in builds
     )
-    plain = (
-        {
-            infer_project_directory(files, path)
-            for path in find_runnable_dockerfiles(files)
-            if is_default_dockerfile(path)
-        }
-        if builds and all_development
-        else set()
-    )
+    paths = find_runnable_dockerfiles(files) if builds and all_development else ()
+    plain = {infer_project_directory(files, path) for path in paths if is_default_dockerfile(path)}
     return bool(plain) and all(component.root in plain for component in found.components)
 
 

@@ -28,7 +28,7 @@ from iarnet.analysis.directory_roles import (
     has_manifest,
     is_auxiliary_dir,
 )
-from iarnet.analysis.ecosystems.manifests import list_parents
+from iarnet.analysis.ecosystems.manifests import join_path, list_parents
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import BuildSpec
@@ -248,10 +248,8 @@ def infer_project_directory(files: RepoFiles, path: str) -> str:
 def _label(path: str, directory: str) -> str:
     """Return the name that tells a Dockerfile from others for the same project, or "" for the default."""
     dockerfile_dir = posixpath.dirname(path) or "."
-    is_auxiliary = posixpath.basename(dockerfile_dir).lower() in DEPLOYMENT_DIRS or is_generic_source_dir(
-        dockerfile_dir
-    )
-    is_auxiliary = is_auxiliary or _PACKAGING_DIRECTORY.match(path) is not None
+    is_auxiliary = posixpath.basename(dockerfile_dir).lower() in DEPLOYMENT_DIRS or _PACKAGING_DIRECTORY.match(path)
+    is_auxiliary = is_auxiliary or is_generic_source_dir(dockerfile_dir)
     plain = dockerfile_dir == directory or (is_auxiliary and posixpath.dirname(dockerfile_dir) in (directory, ""))
     named = "" if plain else to_component_name(posixpath.basename(dockerfile_dir))
     return _distinct_variant(path) or ("" if named in _FLAVORS else named)
@@ -268,7 +266,7 @@ def infer_build_context(files: RepoFiles, path: str) -> str:
         workspace_roots = [
             candidate
             for candidate in (directory, *list_parents(directory))
-            if any(files.exists(_join(candidate, name)) for name in _WORKSPACE_FILES)
+            if any(files.exists(join_path(candidate, name)) for name in _WORKSPACE_FILES)
         ]
         if workspace_roots:
             return workspace_roots[-1]
@@ -279,10 +277,6 @@ def infer_build_context(files: RepoFiles, path: str) -> str:
 
 _WORKSPACE_COMMAND = re.compile(r"\b(?:turbo prune|pnpm (?:deploy|--filter|-F)|nx build|nx run)\b")
 _WORKSPACE_FILES = ("turbo.json", "pnpm-workspace.yaml", "nx.json")
-
-
-def _join(directory: str, name: str) -> str:
-    return name if directory == "." else f"{directory}/{name}"
 
 
 def _best_context(files: RepoFiles, path: str, directories: list[str]) -> str:
