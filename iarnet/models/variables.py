@@ -20,8 +20,8 @@ DEFAULT_PATH_SEPARATOR = ":"
 COMPOSE_SETTINGS = (COMPOSE_FILE, COMPOSE_PATH_SEPARATOR, "COMPOSE_PROFILES")
 """Variables that configure the Compose project rather than a component."""
 INCLUDE_VARIABLE, DECLARATION_VARIABLE = "IARNET_INCLUDE", "IARNET_DECLARATION"
-UPLOADS_VARIABLE = "IARNET_PUBLIC_UPLOADS"
-ANALYSIS_SETTINGS = (*COMPOSE_SETTINGS, INCLUDE_VARIABLE, DECLARATION_VARIABLE, UPLOADS_VARIABLE)
+UPLOADS_VARIABLE, LOCK_FILE_VARIABLE = "IARNET_PUBLIC_UPLOADS", "IARNET_UPDATE_LOCK_FILE"
+ANALYSIS_SETTINGS = (*COMPOSE_SETTINGS, INCLUDE_VARIABLE, DECLARATION_VARIABLE, UPLOADS_VARIABLE, LOCK_FILE_VARIABLE)
 """Variables that select what is analyzed. No component receives them."""
 COMMAND_PREFIX = "command:"
 """Marks a component's `command` override among the variables of an analysis."""
@@ -36,6 +36,17 @@ SECRET_REFERENCE = re.compile(r"__secret_([0-9a-f]{24})__")
 """A reference to a secret variable. It has only word characters, so it survives URL parsing and shell splitting."""
 _SECRET_NAME = re.compile(r"apps/[a-z0-9-]+/\.env/([0-9a-f]{24})")
 VARIABLE_NAME_PATTERN = r"[A-Za-z_][A-Za-z0-9_.-]{0,255}"
+
+
+def parse_switch(variables: Mapping[str, str], name: str) -> bool | None:
+    """Return whether an analysis setting is on, or None if it is not set.
+
+    Raises:
+        InvalidInput: The value is neither `true` nor `false`.
+    """
+    if (value := variables.get(name)) not in (None, "true", "false"):
+        raise InvalidInput(f"{name} is invalid.", where=name, hint="Set it to true or false.")
+    return None if value is None else value == "true"
 
 
 def format_variable_key(name: str, component: str | None = None) -> str:

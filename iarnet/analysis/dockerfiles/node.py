@@ -2,7 +2,7 @@
 
 import json
 import shlex
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from posixpath import normpath
 
 from iarnet.analysis.dockerfiles import instructions
@@ -179,16 +179,15 @@ def _install_manager_step(build: NodeBuild) -> str | None:
 
 
 def _install_step(build: NodeBuild, *, production: bool) -> str:
-    """Return the step that installs dependencies from the lock file, with a lenient fallback.
+    """Return the step that installs dependencies. A lock file is never resolved again.
 
-    If the lock file is out of date or peer dependencies conflict, the fallback installs from the manifest, as a
-    developer's machine would. It also installs a compiler if a package may have no binary for this Node.js version.
+    A second attempt ignores npm's peer dependencies, as the author may have. It also installs a compiler if a package
+    may have no binary for this Node.js version.
     """
     exact = _install_command(build, production=production)
-    if build.manager != "npm" and not build.locked:
+    if build.manager != "npm" and not build.may_need_compiler:
         return instructions.format_run_instruction(*exact)
-    loose = _install_command(replace(build, locked=False), production=production)
-    fallback = shlex.join([*loose, *(["--legacy-peer-deps"] if build.manager == "npm" else [])])
+    fallback = shlex.join([*exact, *(["--legacy-peer-deps"] if build.manager == "npm" else [])])
     if build.may_need_compiler:
         tools = instructions.apt_install(("python3", "make", "g++")) or ""
         fallback = f"{{ {tools.removeprefix('RUN ')} && {fallback}; }}"

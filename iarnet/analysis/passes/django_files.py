@@ -17,7 +17,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.component import BuildSpec
 from iarnet.models.container import ContainerFile
 from iarnet.models.source_rewrite import SourceRewrite
-from iarnet.models.variables import UPLOADS_VARIABLE
+from iarnet.models.variables import UPLOADS_VARIABLE, parse_switch
 
 _MAX_CHARS = 50_000
 _URLCONF = r"^\s{0,9}ROOT_URLCONF\s{0,9}=\s{0,9}[\"']([\w.]{1,200})[\"']"
@@ -94,9 +94,8 @@ def serve_django_files(files: RepoFiles, app: AppDraft) -> None:
     Raises:
         InvalidInput: `IARNET_PUBLIC_UPLOADS`, which decides about uploads instead, is invalid or has no effect.
     """
-    if (choice := files.variables.get(UPLOADS_VARIABLE)) not in (None, "true", "false"):
-        raise InvalidInput(f"{UPLOADS_VARIABLE} is invalid.", where=UPLOADS_VARIABLE, hint="Set it to true or false.")
-    if choice and not any(draft.facts.get("framework") == "django" for draft in app.drafts):
+    choice = parse_switch(files.variables, UPLOADS_VARIABLE)
+    if choice is not None and not any(draft.facts.get("framework") == "django" for draft in app.drafts):
         hint = "It applies only to Django. Remove it."
         raise InvalidInput(f"{UPLOADS_VARIABLE} has no effect here.", where=UPLOADS_VARIABLE, hint=hint)
     has_proxy = any(_WEB_SERVER.search(f"{draft.name} {draft.facts.get('image')}") for draft in app.drafts)
@@ -104,7 +103,7 @@ def serve_django_files(files: RepoFiles, app: AppDraft) -> None:
         if not (draft.facts.get("framework") == "django" and draft.port and (build := draft.build)):
             continue
         dockerfile = build.dockerfile_inline or files.text(build.dockerfile_path) or ""
-        if COPY_SOURCE in dockerfile or choice == "true" or not (has_proxy or _WEB_SERVER.search(dockerfile)):
+        if COPY_SOURCE in dockerfile or choice or not (has_proxy or _WEB_SERVER.search(dockerfile)):
             for path in _find_urlconfs(files, draft.root or "."):
                 _add_routes(files, draft, build, path, choice)
 
@@ -121,13 +120,13 @@ def _find_modules(files: RepoFiles, root: str, modules: list[str]) -> list[str]:
     return sorted(filter(files.exists, {join_path(base, name) for base in bases for name in names}))
 
 
-def _add_routes(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, path: str, choice: str | None) -> None:
+def _add_routes(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, path: str, choice: bool | None) -> None:
     root, source = draft.root or ".", files.text(path) or ""
     included = _find_modules(files, root, _ROOT_INCLUDE.findall(source[:_MAX_CHARS])[:20])
     text = "\n".join((files.text(each) or "")[:_MAX_CHARS] for each in (*included, path))
     public = None if _OWN_VIEW.search(text) else _PUBLIC_MEDIA.search(text)
-    with_media = choice == "true" if choice else bool(public)
-    precedes_last = choice == "true" or bool(public and re.search(r"(?:path|url)\(", text[public.end() :]))
+    with_media = bool(public) if choice is None else choice
+    precedes_last = choice or bool(public and re.search(r"(?:path|url)\(", text[public.end() :]))
     code = _ROUTES.format(with_media=with_media, precedes_last=precedes_last)
     served = "static files and uploads" if with_media else "static files"
     rewrite = SourceRewrite(file=path, new="routes for them", reason=f"Django serves {served} only in development")
@@ -143,7 +142,7 @@ def _add_routes(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, path:
             remedy = "Add WhiteNoise, or a web server that serves them."
             draft.warn("files-not-served", f"{draft.name}: {rewrite.reason}. {remedy}", path)
         return
-    if with_media or choice or _MEDIA_ROUTE.search(text) or "django-storages" in draft.dependencies:
+    if with_media or choice is False or _MEDIA_ROUTE.search(text) or "django-storages" in draft.dependencies:
         return
     if setting := next(iter(files.grep(r"^\s{0,9}MEDIA_URL ?=", root, (".py",), literals=("MEDIA_URL",))), None):
         message = (

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable
 from iarnet.models.image import BuildRequest
 from iarnet.models.quantity import format_size
+from iarnet.models.variables import LOCK_FILE_VARIABLE
 from iarnet.providers.builds.build_log import BuildLog
 from iarnet.providers.builds.limits import BuildLimits
 
@@ -50,6 +51,10 @@ _OUT_OF_PROCESSES = re.compile(
     r"(?i)can(?:'t|not) fork|(?:fork|thread).*Resource temporarily unavailable|spawn .*EAGAIN"
     r"|(?:create|start) (?:new )?(?:native |OS )?thread"
 )
+_LOCK_FILE_REFUSED = re.compile(
+    r'Run "npm help ci"|Your lockfile needs to be updated|YN0028|ERR_PNPM_\w*LOCKFILE|lockfile is frozen'
+)
+"""The last words of npm, Yarn 1, later Yarn, pnpm and Bun when a lock file does not match `package.json`."""
 _LINE = re.compile(r"parse error (?:on )?line (\d+)")
 
 
@@ -74,7 +79,7 @@ def build_failed_error(
     return BuildFailed(
         f"The build of {request.component} failed at step {step}: {build_log.error}",
         where=where,
-        hint=(limits and _explain_limit(output, limits)) or _hint(output),
+        hint=(limits and _explain_limit(output, limits)) or _explain_lock_file(request, log) or _hint(output),
         component=request.component,
         log=log,
     )
@@ -124,6 +129,16 @@ def _explain_limit(output: str, limits: BuildLimits) -> str:
         f"The step ran out of {resource}: all builds on this engine share a limit of {limit}. Reduce its use, retry "
         f"when no other build runs, or raise builds.{resource} on the node that builds."
     )
+
+
+def _explain_lock_file(request: BuildRequest, log: tuple[str, ...]) -> str:
+    """Return the remedy for a refused lock file. Earlier lines may be from an attempt that the step has repeated."""
+    if not _LOCK_FILE_REFUSED.search("\n".join(log[-12:])):
+        return ""
+    hint = "The lock file does not match package.json. Run the package manager's `install`, and commit the lock file."
+    if request.build.dockerfile or request.build.is_custom:
+        return hint
+    return f"{hint} To let the build update it, deploy with `--env {LOCK_FILE_VARIABLE}=true`."
 
 
 def _hint(text: str) -> str:

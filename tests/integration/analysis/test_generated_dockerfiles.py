@@ -5,6 +5,7 @@ import http.client
 import io
 import json
 import os
+import re
 import tarfile
 import time
 import uuid
@@ -19,10 +20,13 @@ import pytest
 
 from iarnet.analysis.base import ProjectProfile
 from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
+from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.repo_files import CachedRepoFiles
+from iarnet.models.image import BuildRequest
 from iarnet.providers.builds.build_log import BuildLog
 from iarnet.providers.builds.buildkit import run_build
+from iarnet.providers.builds.errors import build_failed_error
 from tests.conftest import skip_missing
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(600)]
@@ -91,6 +95,7 @@ def health():
 """
 FLASK = """
 import os
+import re
 from flask import Flask
 
 def create_app():
@@ -366,6 +371,32 @@ def test_added_server_keeps_the_locked_versions(
 def test_installs_pinned_requirements(engine: docker.DockerClient, requirements: str) -> None:
     files = {"requirements.txt": f"{requirements}websockets==12.0\n", "main.py": VERSION_SERVER}
     assert "websockets 12.0" in request_page(engine, files)
+
+
+@pytest.mark.parametrize(
+    ("lock", "text"),
+    [
+        ("package-lock.json", '{"lockfileVersion": 3, "packages": {}}'),
+        ("yarn.lock", ""),
+        ("yarn.lock", "__metadata:\n  version: 6\n"),
+        ("pnpm-lock.yaml", "lockfileVersion: '9.0'\n\nimporters:\n\n  .: {}\n"),
+    ],
+    ids=["npm", "yarn", "yarn 3", "pnpm"],
+)
+def test_outdated_lock_file_fails_with_a_remedy_that_works(engine: docker.DockerClient, lock: str, text: str) -> None:
+    files = {"package.json": PACKAGE_JSON % ', "dependencies": {"ms": "2"}', lock: text, "server.js": NODE_SERVER}
+    spec = analyze(InMemorySourceTree(files)).components[0].build
+    assert spec
+    output = BuildLog(lambda _: None, redact=str)
+    context = build_context({**files, DOCKERFILE_NAME: spec.dockerfile_inline or ""})
+    asyncio.run(run_build(HOST, context, output.add_message, dockerfile=DOCKERFILE_NAME, tag="iarnet-test-refused"))
+    hint = build_failed_error(BuildRequest.model_construct(component="web", build=spec), output, {}).hint
+    variables = dict(re.findall(r"`--env (\w+)=(\w+)`", hint))
+    assert variables, "\n".join(output.finish())
+    spec = analyze(InMemorySourceTree(files), variables=variables).components[0].build
+    assert spec
+    with built_image(engine, files, spec.dockerfile_inline or "") as tag:
+        assert engine.containers.run(tag, ["node", "-p", "require('ms')('2s')"], remove=True).strip() == b"2000"
 
 
 def request_page(engine: docker.DockerClient, files: Mapping[str, str]) -> str:

@@ -58,6 +58,7 @@ from iarnet.analysis.ecosystems.scan_results import (
     resolve_listener_ports,
 )
 from iarnet.models.component import BROWSER_ENV_PREFIXES, ComponentKind, HealthCheck
+from iarnet.models.variables import LOCK_FILE_VARIABLE, parse_switch
 
 _WORKER_SCRIPT = re.compile(r"(?:start:)?(?:worker|workers|queue|consumer|scheduler|cron)(?::start|:prod)?")
 _WORKER_FILE = re.compile(r"(?:^|/)(?:worker|consumer|scheduler|cron|queue)s?(?:\.[cm]?[jt]s)?$")
@@ -376,7 +377,7 @@ def _build_options(
         start=process.command,
         manager=project.manager,
         manager_version=project.manager_version,
-        locked=project.lock is not None,
+        locked=not parse_switch(files.variables, LOCK_FILE_VARIABLE) and project.lock is not None,
         manifests=project.manifests,
         copy_source_first=project.has_install_scripts,
         may_need_compiler=not _NATIVE_ADDONS.isdisjoint(project.all_dependencies),

@@ -33,9 +33,9 @@ _LOCK_FILES = (
     ("yarn", "yarn.lock"),
     ("npm", "npm-shrinkwrap.json"),
     ("npm", "package-lock.json"),
-    ("npm", "npm-shrinkwrap.json"),
 )
 _PNPM_BY_LOCKFILE_VERSION = {"5": "7", "6": "8", "9": "9"}
+_YARN_BY_LOCKFILE_VERSION = {"4": "2", "5": "3", "6": "3"}
 _INSTALL_SCRIPTS = ("preinstall", "install", "postinstall", "prepare")
 
 
@@ -246,7 +246,8 @@ def _manager_version_from_lock(text: str, manager: str, file_names: frozenset[st
         found = re.search(r"lockfileVersion:\s*[\"']?(\d+)", text[:500])
         return _PNPM_BY_LOCKFILE_VERSION.get(found[1] if found else "", "9")
     if manager == "yarn":
-        return "4" if "__metadata:" in text[:2000] or ".yarnrc.yml" in file_names else "1"
+        found = re.search(r"__metadata:\s+version: (\d+)", text[:2000])
+        return _YARN_BY_LOCKFILE_VERSION.get(found[1], "4") if found else "4" if ".yarnrc.yml" in file_names else "1"
     return ""
 
 

@@ -299,23 +299,23 @@ def test_fastify_without_a_host_is_on_loopback() -> None:
 @pytest.mark.parametrize(
     ("files", "steps"),
     [
-        ({"package-lock.json": "{}"}, ["RUN npm ci", "|| npm install"]),
+        ({"package-lock.json": "{}"}, ["RUN npm ci", "|| npm ci --no-audit --no-fund --omit=dev --legacy-peer-deps"]),
         ({}, ["RUN npm install", "|| npm install --no-audit --no-fund --omit=dev --legacy-peer-deps"]),
         (
             {"yarn.lock": "# yarn lockfile v1"},
-            ['"yarn@1"', "yarn install --frozen-lockfile", "|| yarn install --production --network-timeout 600000"],
+            ['"yarn@1"', '"install", "--frozen-lockfile", "--production", "--network-timeout", "600000"]'],
         ),
-        ({"yarn.lock": "__metadata:\n  version: 8"}, ['"@yarnpkg/cli-dist@4"', "yarn install --immutable ||"]),
+        ({"yarn.lock": "__metadata:\n  version: 8"}, ['"@yarnpkg/cli-dist@4"', '"install", "--immutable"]']),
+        ({"yarn.lock": "__metadata:\n  version: 6"}, ['"@yarnpkg/cli-dist@3"']),
         (
             {"pnpm-lock.yaml": "lockfileVersion: '6.0'"},
-            ['"pnpm@8"', "pnpm install --frozen-lockfile --prod || pnpm install --no-frozen-lockfile"],
+            ['"pnpm@8"', '"install", "--frozen-lockfile", "--prod"]'],
         ),
         ({"pnpm-lock.yaml": "lockfileVersion: '9.0'"}, ['"pnpm@9"']),
-        ({"bun.lockb": "x"}, ['"bun@1"', "bun install --frozen-lockfile --production || bun install"]),
+        ({"bun.lockb": "x"}, ['"bun@1"', '"install", "--frozen-lockfile", "--production"]']),
     ],
 )
 def test_uses_package_manager_of_the_lock_file(files: dict[str, str], steps: list[str]) -> None:
-    """If the lock file is out of date, the build installs from the manifest."""
     dockerfile = detect(DETECTOR, project(EXPRESS, "express") | files).generated_dockerfile or ""
     assert all(step in dockerfile for step in steps)
     assert dockerfile.index(steps[-1]) < dockerfile.index("COPY . .")
