@@ -17,6 +17,7 @@ from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.deployment import Deployment, DeploymentStatus
 from iarnet.models.instance import Instance
 from iarnet.models.plan import ChangeCause, Plan
+from iarnet.monitoring.lost_providers import load_reported_records
 from iarnet.planning.revision_diff import RevisionChange, diff_revisions
 from iarnet.store.base import Store
 
@@ -158,7 +159,7 @@ async def get_deployment_build_log(
 async def list_instances(app: AppName, context: ContextDep) -> InstanceList:
     """Return an application's instances."""
     await context.store.apps.get(app)
-    return InstanceList(instances=await context.store.instances.list(app=app))
+    return InstanceList(instances=[each.instance for each in await load_reported_records(context.store, app)])
 
 
 @router.get(

@@ -15,6 +15,7 @@ from api.views.apps import load_app_views
 from iarnet.errors import GatewayError, StoreUnavailable
 from iarnet.models.access import Principal
 from iarnet.models.project import ProjectFilter, is_visible
+from iarnet.monitoring.lost_providers import load_reported_records
 
 router = APIRouter(tags=["node"])
 
@@ -58,7 +59,7 @@ async def _render_stored_metrics(context: ApiContext, principal: Principal, proj
     views = await load_app_views(store, await store.apps.list(projects))
     queued = await store.tasks.list_tasks(["queued"], projects=projects)
     groups = [
-        node_metrics.build_app_families(views, await store.instances.list_records()),
+        node_metrics.build_app_families(views, await load_reported_records(store)),
         node_metrics.build_deployment_families(views),
         node_metrics.build_queue_families(queued, context.clock()),
     ]

@@ -26,6 +26,7 @@ from api.views.usage import (
 from iarnet.errors import NotFound
 from iarnet.models.base import AppName, PlainText
 from iarnet.models.usage import UsageRange
+from iarnet.monitoring.lost_providers import load_reported_records
 
 router = APIRouter(prefix="/api/v1", tags=["usage"])
 
@@ -71,7 +72,7 @@ async def get_app_usage(app: AppName, context: ContextDep) -> AppUsage:
     store, now = context.store, context.clock()
     await store.apps.get(app)
     return build_app_usage(
-        app, await store.instances.list_records(app), await load_current_usage(store, now, app), now
+        app, await load_reported_records(store, app), await load_current_usage(store, now, app), now
     )
 
 

@@ -10,6 +10,7 @@ from api.views.apps import AppView, load_app_views
 from iarnet.models.app import App, AppStatus
 from iarnet.models.base import Value
 from iarnet.models.project import ProjectFilter
+from iarnet.monitoring.lost_providers import select_lost_providers
 from iarnet.store.base import Store
 
 AppOrder = Literal["name", "updated"]
@@ -45,15 +46,18 @@ async def load_app_list(
 ) -> AppList:
     """Load a page of applications. The number of queries does not depend on the number of applications."""
     apps = [app for app in await list_ordinary_apps(store, projects) if _matches_search(app, search)]
-    # After a failed deployment, the reported status depends on the instances.
-    views = {view.name: view for view in await load_app_views(store, [app for app in apps if app.status == "failed"])}
+    # After a failed deployment or the loss of a provider, the reported status depends on the instances.
+    lost = select_lost_providers(await store.providers.list_states())
+    stranded = {each.app for id in lost for each in await store.instances.list(provider_id=id)}
+    uncertain = [app for app in apps if app.status == "failed" or app.name in stranded]
+    views = {view.name: view for view in await load_app_views(store, uncertain)}
     status = {app.name: views.get(app.name, app).status for app in apps}
     matching = [app for app in apps if not statuses or status[app.name] in statuses]
     if order == "updated":
         matching.sort(key=lambda app: app.updated_at, reverse=True)
     page = matching[offset:][:limit]
     views |= {view.name: view for view in await load_app_views(store, [a for a in page if a.name not in views])}
-    counts = Counter(status.values())
+    counts = Counter(views.get(app.name, app).status for app in apps)
     return AppList(
         apps=[views[app.name] for app in page],
         total=len(matching),

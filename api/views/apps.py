@@ -20,14 +20,21 @@ from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.problem import Problem
-from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.failure_points import load_failure_points
+from iarnet.monitoring.lost_providers import (
+    explain_lost_providers,
+    explain_unspread,
+    mark_unknown,
+    select_lost_providers,
+)
 from iarnet.monitoring.waiting_components import select_waiting_components
+from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.failover import WaitingComponent
 from iarnet.planning.instance_problems import list_app_problems
 from iarnet.planning.key_continuity import with_kept_key_warnings
@@ -95,7 +102,8 @@ class AppTraffic(Value):
 class AppView(Value):
     """Status of an application.
 
-    `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
+    `status` describes what is running, and is `degraded` while a replica is missing; `deployment` has the outcome of
+    the last change. Unreachable providers contribute no running instances and no addresses. `addresses` maps each
     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
@@ -131,6 +139,7 @@ class AppRecords:
     """The stored records of one application.
 
     `extra_components` have instances but are not in `revision`, because a deployment is in progress or has failed.
+    On an unreachable provider, `instances` are `unknown`, and `services` are left out.
     """
 
     app: App
@@ -142,6 +151,7 @@ class AppRecords:
     instances: list[Instance]
     services: list[Service]
     hosts: dict[str, str]
+    providers: Mapping[str, ProviderInfo] = field(default_factory=dict)
     entry_providers: dict[str, str] = field(default_factory=dict)
     waiting: tuple[WaitingComponent, ...] = ()
     urls: dict[str, str] = field(default_factory=dict)
@@ -186,15 +196,19 @@ async def load_records_of_apps(store: Store, apps: Sequence[App]) -> list[AppRec
     providers = await store.providers.list_states()
     hosts = map_provider_hosts(providers)
     active = {state.info.id for state in providers if state.status == "active"}
+    infos, lost = {state.info.id: state.info for state in providers}, select_lost_providers(providers)
     found = await store.app_details.load(apps, LOCAL_PROVIDER_ID)
-    return [_build_records(details, hosts, active) for details in found]
+    return [replace(_build_records(details, hosts, active, lost), providers=infos) for details in found]
 
 
-def _build_records(details: AppDetails, hosts: dict[str, str], active_providers: set[str]) -> AppRecords:
+def _build_records(
+    details: AppDetails, hosts: dict[str, str], active_providers: set[str], lost_providers: frozenset[str]
+) -> AppRecords:
     app, revision = details.app, details.revision
-    instances = [i for i in details.instances if i.state != "removed"]
+    instances = [mark_unknown(i, lost_providers) for i in details.instances if i.state != "removed"]
+    is_stranded = app.status == "running" and any(i.state == "unknown" for i in instances)
     waiting = []
-    if app.status == "degraded" and app.revision and revision:
+    if (app.status == "degraded" or is_stranded) and app.revision and revision:
         waiting = select_waiting_components(revision, details.instances, details.volumes, active_providers)
     return AppRecords(
         app=app,
@@ -204,7 +218,7 @@ def _build_records(details: AppDetails, hosts: dict[str, str], active_providers:
         deployment=details.deployment,
         last_deployed_at=details.last_deployed_at,
         instances=instances,
-        services=details.services,
+        services=[each for each in details.services if each.provider_id not in lost_providers],
         entry_providers=details.entry_providers,
         hosts=hosts,
         waiting=tuple(waiting),
@@ -284,7 +298,13 @@ def _list_warnings(records: AppRecords) -> list[AnalysisWarning]:
 def _list_problems(records: AppRecords) -> tuple[Problem, ...]:
     if records.revision is None or records.app.status == "stopped":
         return ()
-    return list_app_problems(records.app, records.revision, records.instances)
+    problems = [
+        *list_app_problems(records.app, records.revision, records.instances),
+        *explain_lost_providers(records.instances),
+    ]
+    if records.app.revision and records.app.status not in CHANGING_STATUSES:
+        problems += explain_unspread(records.revision, records.instances, records.providers)
+    return tuple(problems)
 
 
 def _skipped_components(records: AppRecords) -> list[Component]:
@@ -295,8 +315,9 @@ def _skipped_components(records: AppRecords) -> list[Component]:
 
 
 def _status(app: App, components: Sequence[ComponentView]) -> AppStatus:
-    """Report `running` after a failed deployment if the previous revision is intact."""
-    if app.status == "running" and any(each.storage_stop for c in components for each in c.instances):
+    """Report `degraded` while a replica is missing, and `running` if a failed deployment has left all intact."""
+    is_short = any(c.state in ("degraded", "failed") for c in components if c.replicas)
+    if app.status == "running" and (is_short or any(each.storage_stop for c in components for each in c.instances)):
         return "degraded"
     runs = app.revision and all(c.state in ("running", "completed") for c in components if c.replicas)
     return "running" if app.status == "failed" and runs else app.status
@@ -317,7 +338,7 @@ def _build_component_view(records: AppRecords, component: Component) -> Componen
         state="degraded" if waiting else _state(records.app, component, own, progress),
         phase=progress.phase if progress else "",
         detail=waiting or ((progress.output or progress.detail) if progress else ""),
-        provider_id=own[0].provider_id if own else "",
+        provider_id=min(own, key=lambda i: i.state == "unknown").provider_id if own else "",
         image=(revision.images.get(component.name) if revision else None) or component.image or "",
         resources=component.resources,
         addresses=tuple(each.url for each in published),
@@ -347,7 +368,7 @@ def _state(
     running = sum(i.state == "running" or i.is_complete(component) for i in own)
     if running >= component.replicas:
         return "running"
-    return "degraded" if running else "failed"
+    return "degraded" if running or any(i.state == "unknown" for i in own) else "failed"
 
 
 class _PublishedUrl(NamedTuple):

@@ -16,6 +16,7 @@ from iarnet.models.project import ProjectFilter
 from iarnet.models.task import Task, TaskId, TaskResources
 from iarnet.models.usage import METRICS, RANGES, Usage, UsagePoint, UsageRange, UsageReport, sum_metrics, sum_usage
 from iarnet.models.workload import WorkloadType
+from iarnet.monitoring.lost_providers import load_reported_records
 from iarnet.store.base import Store
 
 UsageGrouping = Literal["component", "replica"]
@@ -167,7 +168,7 @@ async def iterate_app_usage(
 ) -> AsyncIterator[tuple[App, list[InstanceRecord], AppUsage]]:
     """Yield each application with its instances and current usage, from a constant number of queries."""
     records: dict[str, list[InstanceRecord]] = {}
-    for record in await store.instances.list_records():
+    for record in await load_reported_records(store):
         records.setdefault(record.instance.app, []).append(record)
     current = await load_current_usage(store, now)
     for number, app in enumerate(await store.apps.list(projects)):

@@ -156,7 +156,8 @@ class InstanceSpec(Value):
         return wanted if "memory_bytes" in capacity.unknown else min(wanted, half)
 
 
-InstanceState = Literal["pending", "created", "running", "exited", "lost", "removed"]
+InstanceState = Literal["pending", "created", "running", "exited", "lost", "removed", "unknown"]
+"""`unknown` is never stored. The API reports it for an instance whose provider is unreachable."""
 
 
 class Instance(Value):

@@ -138,18 +138,16 @@ async def load_entry_providers(store: Store, app: str, services: Iterable[Servic
 async def load_published_ports(store: Store, app: str) -> list[PublishedPort]:
     """Return the host ports of an application's instances and of the gateways in front of them.
 
-    Ports on lost providers are omitted if their component has others. See also `select_published_services`.
+    Ports on unreachable providers are omitted. See also `select_published_services`.
     """
     instances, services = await store.instances.list(app=app), await store.traffic.list_services(app)
     states = await store.providers.list_states()
     entries = await load_entry_providers(store, app, services)
-    services = select_published_services(services, instances, entries)
-    ports = _list_ports(instances, services, {state.info.id: state.info for state in states})
-    ports = [_mark_entry(port, instances, entries) for port in ports]
     lost = {state.info.id for state in states if state.status == "unreachable"}
-    available = [port for port in ports if not (port.provider and port.provider.id in lost)]
-    components = {port.component for port in available}
-    return [port for port in ports if port in available or port.component not in components]
+    instances = [each for each in instances if each.provider_id not in lost]
+    services = select_published_services((s for s in services if s.provider_id not in lost), instances, entries)
+    ports = _list_ports(instances, services, {state.info.id: state.info for state in states})
+    return [_mark_entry(port, instances, entries) for port in ports]
 
 
 def select_published_services(

@@ -294,7 +294,7 @@ def _print_components(
             colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
             _format_replicas(c),
             *_format_lifetime([i for i in usage if i["component"] == c["name"]]),
-            ", ".join(dict.fromkeys(instance["provider_id"] for instance in c["instances"])),
+            ", ".join(dict.fromkeys(map(_format_provider, c["instances"]))),
             ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
             *(format_traffic(c) if show_traffic else ()),
             *([_format_storage(c)] if show_storage else ()),
@@ -317,6 +317,10 @@ def _print_components(
             "details",
         )
         session.output.print_table(columns, rows)
+
+
+def _format_provider(instance: schemas.Instance) -> str:
+    return instance["provider_id"] + (" (lost)" if instance["state"] == "unknown" else "")
 
 
 def _format_storage(component: schemas.ComponentView) -> str:

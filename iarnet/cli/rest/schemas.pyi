@@ -4673,7 +4673,7 @@ class Instance(TypedDict):
     provider_id: str
     spec_hash: str
     id: NotRequired[str]
-    state: Literal['pending', 'created', 'running', 'exited', 'lost', 'removed']
+    state: Literal['pending', 'created', 'running', 'exited', 'lost', 'removed', 'unknown']
     image: NotRequired[str]
     address: NotRequired[str | None]
     bridge: NotRequired[str]
@@ -4754,7 +4754,7 @@ class InstanceUsage(TypedDict):
     component: str
     replica: int
     provider_id: str
-    state: Literal['pending', 'created', 'running', 'exited', 'lost', 'removed']
+    state: Literal['pending', 'created', 'running', 'exited', 'lost', 'removed', 'unknown']
     uptime_s: float | None
     restarts: int
     cpu_limit_millis: int

@@ -128,7 +128,7 @@ def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Node
         node.host.drop_packets_from(old.host)
     until(lambda: list_adoptable(adopter) == {app: True}, "the controller is declared dead", 90)
     wait_for_status(old, app, "degraded")
-    old.ok("deploy", app, "--set=web.env.SIDE=old")
+    until(lambda: old.cli("deploy", app, "--set=web.env.SIDE=old").code == 0, "it deploys after its failover", 90)
     shutil.rmtree(tmp_path / app)
     adopter.cli("apps", "adopt", app)
     adopter.kill()

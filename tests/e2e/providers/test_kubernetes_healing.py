@@ -173,7 +173,7 @@ def test_unreachable_api_server_starts_no_second_singleton(site: Site, repositor
     try:
         site.wait_for_provider("unreachable")
         site.wait_for_status(app, "degraded")
-        assert "must not run twice" in site.node.cli("apps", "restart", app).err
+        until(lambda: "must not run twice" in site.node.cli("apps", "restart", app).err, "a restart is refused")
         assert [i["provider_id"] for i in site.list_instances(app)] == ["lab"]
     finally:
         site.relay.restore()

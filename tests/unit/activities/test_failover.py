@@ -11,6 +11,7 @@ import pytest
 from activities.errors import to_deployment_failure
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
+from api.views.app_list import load_app_list
 from api.views.apps import AppView, build_app_view, load_app_records
 from iarnet.errors import IarnetError, InsufficientCapacity, InvalidComponent, StopUnconfirmed, VolumeUnavailable
 from iarnet.models.activity_io import FinishChangeInput, OperationInput, RestartInput
@@ -19,12 +20,14 @@ from iarnet.models.plan import Operation, Plan
 from iarnet.models.provider import ProviderStatus
 from iarnet.models.traffic import Service
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.monitoring.lost_providers import load_reported_records
 from iarnet.planning.port_handover import filter_in_dependency_order
 from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.support.node.busybox import application, worker
+from iarnet.traffic.published_ports import load_published_ports
+from tests.support.node.busybox import application, server, worker
 from tests.support.stores import new_store
 from tests.unit.activities.test_planning import OWNER, PlanningHarness, clock
 from tests.workflows.release_harness import NoopGateways
@@ -241,6 +244,35 @@ async def test_spread_replicas_fail_over_and_return(cluster: Cluster) -> None:
     assert len(cluster.locate("web")) == 4
     assert [op.kind for op in (await cluster.restore("two")).operations] == ["remove"]
     assert cluster.locate("web") == ["one", "three", "two"]
+
+
+async def test_status_does_not_count_a_lost_provider(cluster: Cluster) -> None:
+    await cluster.start(server(), worker("api", replicas="2", placement="{spread: true, provider: [one, three]}"))
+    await cluster.change()
+    assert ((await cluster.view()).problems, cluster.locate("api")) == ((), ["one", "three"])
+    assert (await cluster.view()).addresses
+
+    await cluster.set_provider_status(one="unreachable")
+    view = await cluster.view()
+    assert (view.status, view.addresses, await load_published_ports(cluster.store, "shop")) == ("degraded", {}, [])
+    listed = await load_app_list(
+        cluster.store, None, search="", statuses=["degraded"], order="name", offset=0, limit=1
+    )
+    assert (listed.total, listed.counts["running"]) == (1, 0)
+
+    await cluster.lose("one")
+    view = await cluster.view()
+    states = {c.name: sorted((i.state, i.provider_id) for i in c.instances) for c in view.components}
+    assert states["api"] == [("running", "three"), ("running", "three"), ("unknown", "one")]
+    assert states["web"] == [("running", "three"), ("unknown", "one")]
+    assert (view.status, [c.provider_id for c in view.components]) == ("running", ["three", "three"])
+    assert [(each.code, each.component) for each in view.problems] == [("provider-lost", ""), ("not-spread", "api")]
+    assert "provider one is unreachable" in view.problems[0].message
+    records = await load_reported_records(cluster.store)
+    assert {each.instance.state for each in records if each.instance.provider_id == "one"} == {"unknown"}
+
+    await cluster.restore("one")
+    assert (await cluster.view()).problems == ()
 
 
 async def test_spreading_is_refused_without_tunnels(cluster: Cluster) -> None:

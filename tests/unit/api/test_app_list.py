@@ -125,7 +125,7 @@ async def test_application_has_the_documented_shape(shop: ApiContext, client: ht
         "resources": {"cpu": 2.25, "memory": 1.25, "gpu": 0, "storage": 0},
         "ports": [{"containerPort": 80, "servicePort": 32768, "protocol": "TCP"}],
         "healthCheck": {"path": "/up", "port": 80, "interval": 10, "timeout": 5},
-        "status": "running",
+        "status": "error",  # one of two replicas runs
         "instances": 1,
         "runningOn": ["memory"],
     }

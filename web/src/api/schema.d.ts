@@ -7124,7 +7124,8 @@ export interface components {
          * AppView
          * @description Status of an application.
          *
-         *     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
+         *     `status` describes what is running, and is `degraded` while a replica is missing; `deployment` has the outcome of
+         *     the last change. Unreachable providers contribute no running instances and no addresses. `addresses` maps each
          *     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
          *     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
          *     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
@@ -13952,7 +13953,7 @@ export interface components {
              * State
              * @enum {string}
              */
-            state: "pending" | "created" | "running" | "exited" | "lost" | "removed";
+            state: "pending" | "created" | "running" | "exited" | "lost" | "removed" | "unknown";
             /**
              * Image
              * @default
@@ -14294,7 +14295,7 @@ export interface components {
              * State
              * @enum {string}
              */
-            state: "pending" | "created" | "running" | "exited" | "lost" | "removed";
+            state: "pending" | "created" | "running" | "exited" | "lost" | "removed" | "unknown";
             /** Uptime S */
             uptime_s: number | null;
             /** Restarts */
