@@ -26,7 +26,7 @@ async def load_waiting_components(store: Store, app: str, revision_number: int) 
 
 
 async def load_takeover(store: Store, app: str, existing: Collection[str]) -> Takeover | None:
-    """Return what this node knows as an application's adopter, or None. The components `existing` have instances."""
+    """Return the state of an adoption by this node, or None. The components `existing` have instances."""
     if (claim := next((each.claim for each in await store.controls.list(app) if each.is_adopted_here), None)) is None:
         return None
     states = [s for s in await store.providers.list_states() if s.info.adopted_origin_id == claim.origin_id]

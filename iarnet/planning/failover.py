@@ -112,7 +112,7 @@ def find_waiting_components(
 
 @dataclass(frozen=True)
 class Takeover:
-    """What an adopter knows about the components that must not run twice (decision 0297).
+    """An adopter's knowledge of the components that must not run twice (decision 0297).
 
     The previous controller may have moved one after its last record. But it removed the old instance first, so an
     instance that still exists proves that there is no other.

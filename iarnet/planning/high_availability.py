@@ -1,4 +1,4 @@
-"""What `high_availability` asks of a revision, and the single points of failure that remain (decision 0296)."""
+"""The replicas and witnesses of a highly available revision, and its single points of failure (decision 0296)."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 

@@ -25,7 +25,7 @@ class AvailabilityResolver:
     async def resolve(
         self, app: App, revision: Revision, analysis: Analysis, previous: Revision | None, *, is_restore: bool
     ) -> Revision:
-        """Return the revision with what the setting asks for. `analysis` has the overrides applied.
+        """Return the revision with the replicas and witnesses that it needs. `analysis` has the overrides applied.
 
         Raises:
             InsufficientCapacity: The network has too few nodes. A restore goes ahead on those that it has.

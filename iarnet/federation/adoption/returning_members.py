@@ -1,4 +1,4 @@
-"""Whether the return of a member gives an application something that it lacks."""
+"""Selection of the applications that the return of a member can improve."""
 
 from collections.abc import Mapping
 
