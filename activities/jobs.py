@@ -2,8 +2,7 @@
 
 from temporalio import activity
 
-from activities.change_starter import RequireMajority
-from iarnet.errors import Conflict, NotFound
+from iarnet.errors import NotFound
 from iarnet.models.job import ScheduledJobRequest
 from iarnet.tasks.jobs.service import JobService
 
@@ -11,18 +10,12 @@ from iarnet.tasks.jobs.service import JobService
 class JobActivities:
     """Activities on scheduled jobs."""
 
-    def __init__(self, service: JobService, require_majority: RequireMajority) -> None:
+    def __init__(self, service: JobService) -> None:
         self._service = service
-        self._require_majority = require_majority
 
     @activity.defn
     async def start_due_runs(self, request: ScheduledJobRequest) -> list[str]:
         """Queue a run for each tick that is due according to the store, and return the IDs of their tasks."""
-        try:
-            await self._require_majority(request.app)
-        except Conflict as error:  # the standby runs the job instead
-            activity.logger.warning("%s was not started: %s", request.name, error.message)
-            return []
         try:
             job = await self._service.get_job(request.app, request.name)
             return [task.id for task in await self._service.start_due_runs(job, activity.info().started_time)]

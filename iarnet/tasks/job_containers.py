@@ -16,6 +16,7 @@ from iarnet.planning.bindings import insert_addresses, map_addresses
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.providers.base import Provider
+from iarnet.scheduling.placement.aliases import list_provider_aliases
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Clock, Store
@@ -65,6 +66,14 @@ class JobContainers:
         task = await self.store.tasks.get(task_id)
         has_moved = task.attempts[-1].provider_id not in task.spec.placement.providers
         return has_moved or _get_job(task).epoch < await self._read_epoch(task)
+
+    async def can_run_elsewhere(self, task: Task) -> bool:
+        """Return whether the next run of a scheduled job would get another provider than this one has."""
+        job = _get_job(task)
+        with suppress(NotFound, Conflict, ChangeInProgress, ProviderRefused):
+            target = await find_job_target(self.store, job.app, job.component)
+            return bool(job.name) and target.provider_id != task.attempts[-1].provider_id
+        return False
 
     async def remove(self, task: Task, provider: Provider) -> None:
         """Remove the container of a run with the application's current epoch, so that it fences no change."""
@@ -223,12 +232,21 @@ async def _derive_target(
     store: Store, app: App, revision: Revision, component: Component, states: list[ProviderState], used: set[str]
 ) -> JobTarget:
     """Return the target of a component without replicas: on one of the `used` providers, if there are any."""
-    allowed = component.placement.providers if component.placement else ()
+    adoption = next((each for each in await store.controls.list(app.name) if each.is_adopted_here), None)
+    states = [s for s in states if s.info.adopted_origin_id == (adoption.claim.origin_id if adoption else "")]
+    aliases = list_provider_aliases(s.info for s in states) | adoption.aliases if adoption else {}
+    allowed = [aliases.get(name, name) for name in (component.placement.providers if component.placement else ())]
     usable = [s for s in states if can_run_jobs(s.info) and s.info.id in (used or allowed or [s.info.id])]
     if not usable:
-        message = f"{app.name} runs on none of this node's Docker engines, so it cannot run jobs."
+        message = f"{app.name} runs on no Docker engine, so it cannot run jobs."
         raise ProviderRefused(message, where=app.name, hint=JOB_PROVIDER_HINT)
-    provider_id = min(usable, key=lambda s: (s.status != "active", s.info.origin != "internal", s.info.id)).info.id
+
+    def rank(state: ProviderState) -> tuple[object, ...]:
+        info = state.info
+        is_untrusted = bool(component.secret_names) and not info.trusted_with_secrets
+        return (state.status != "active", is_untrusted, bool(info.node_id), info.origin != "internal", info.id)
+
+    provider_id = min(usable, key=rank).info.id
     served = {each.component: each.address_index for each in await store.traffic.list_services(app.name, provider_id)}
     owner = await store.installation.get_or_create_owner("")
     (spec,) = build_instance_specs(

@@ -17,7 +17,7 @@ from iarnet.models.resources import MIB
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.planning.diff import COMMIT_OPERATION_ID
 
-JOB_PROVIDER_HINT = "Place the component on one of this node's Docker engines, or use `iarnet exec`."
+JOB_PROVIDER_HINT = "Place the component on a Docker engine, or use `iarnet exec`."
 
 _ACTIVE_STATUSES = ("deploying", "running", "degraded", "failed")
 # A change waits for the runs that it stops, within the timeouts of its own steps.
@@ -44,8 +44,8 @@ def is_app_active(app: App) -> bool:
 
 
 def can_run_jobs(provider: ProviderInfo) -> bool:
-    """Return whether a provider can run jobs. Clusters and peers account for tasks apart from applications."""
-    return provider.runs_containers and not (provider.node_id or provider.capabilities.native_services)
+    """Return whether a provider can run jobs. A cluster keeps tasks apart from applications."""
+    return provider.runs_containers and not provider.capabilities.native_services
 
 
 def validate_schedules(components: Iterable[Component]) -> None:
@@ -154,7 +154,7 @@ def describe_unrunnable_schedules(
             names = ", ".join(schedule.name for schedule in component.schedules)
             notes.append(
                 f"warning: The scheduled jobs of {component.name} ({names}) will not run: provider {ids[0]} "
-                "is not one of this node's Docker engines."
+                "is not a Docker engine."
             )
     return tuple(notes)
 

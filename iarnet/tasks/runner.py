@@ -375,7 +375,12 @@ class TaskRunner:
         state = next((s for s in await self.store.providers.list_states() if s.info.id == id), None)
         verdict = self._check_deadline(task)
         is_complete = task.attempts[-1].outcome and not lifecycle.awaits_outputs(task)
-        if state is None or ((verdict or is_complete) and self._is_given_up(task, state)):
+        is_over = (verdict or is_complete) and state and self._is_given_up(task, state)
+        # Otherwise the schedule would skip its ticks until the timeout, although its component has other instances.
+        is_replaced = (
+            task.job and state and state.status == "unreachable" and await self._jobs.can_run_elsewhere(task)
+        )
+        if state is None or is_over or is_replaced:
             message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
             hint = "If the instance still exists, it is removed when the provider returns."
             lost = TaskError(code=error.code, message=message, where=id, hint=hint)

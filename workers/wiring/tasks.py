@@ -25,13 +25,13 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         node.clock,
         node.firewall.prepare_start,
     )
-    tasks, jobs = TaskActivities(service, runner), JobService(service)
+    tasks, jobs = TaskActivities(service, runner), JobService(service, node.control.standby.require_majority)
     forwarder = ClaimPortForwarder(
         node.store.tasks, node.providers, node=settings.node_name, publish_address=settings.docker.publish_address
     )
     claims = ClaimController(service, forwarder, settings.tasks.claim_failover_delay_s)
     schedules = create_job_controller(jobs, node.client)
-    ticks = JobActivities(jobs, node.control.standby.require_majority)
+    ticks = JobActivities(jobs)
     return Wiring(
         shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
         watches=[tasks.run_task_attempt],

@@ -20,7 +20,7 @@ from iarnet.models.resources import Capacity, Resources
 from iarnet.models.retention import StoredImage
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import HELPER_COMPONENT, is_volume_helper
-from iarnet.models.workload import build_task_instance_name, is_task_app
+from iarnet.models.workload import build_task_instance_name, is_job_instance, is_task_app
 from iarnet.models.written_files import FileQuery, FileScan
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.planning.desired_state import format_instance_name
@@ -333,9 +333,12 @@ class PeerProvider:
         expected = {format_instance_name(*parts), "iarnet-{}-{}-r{}-{}".format(*parts)}
         if is_task_app(instance.app):
             expected = {build_task_instance_name(instance.component, instance.replica)}
-            # `iarnet run` exits with this code, and a shell would read 256 as success.
-            if instance.state == "exited" and instance.exit_code not in range(256):
-                instance = instance.model_copy(update={"exit_code": 255})
+        elif is_job_instance(instance.name):
+            expected = {instance.name}
+        # `iarnet run` exits with this code, and a shell would read 256 as success.
+        is_task = is_task_app(instance.app) or is_job_instance(instance.name)
+        if is_task and instance.state == "exited" and instance.exit_code not in range(256):
+            instance = instance.model_copy(update={"exit_code": 255})
         is_helper = instance.component == HELPER_COMPONENT and is_volume_helper(instance.name)
         if instance.name not in expected and not is_helper:
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")

@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 
 
 class PeerReservations:
-    """Implements `TaskReservations`. It does not attach a provider, so asking a full one costs only the call."""
+    """Implements `TaskReservations`. It does not attach a provider, so asking a full one costs only the call.
+
+    A job is not reserved: it belongs to its application's lease, which admits it when it is deployed.
+    """
 
     def __init__(self, calls: PeerCalls) -> None:
         self._calls = calls
@@ -23,6 +26,8 @@ class PeerReservations:
         """Ask the owner to hold resources for a task's instance, and return the devices that it has picked."""
         from iarnet.providers.peer.methods import RESERVE_TASK, ReservationArguments
 
+        if task.job:
+            return ()
         arguments = ReservationArguments(**_describe_request(task), preemptible=task.spec.preemptible)
         return (await self._connect(provider).call(RESERVE_TASK, arguments)).devices
 
@@ -30,7 +35,8 @@ class PeerReservations:
         """Remove the instance that does not exist yet, which releases its reservation."""
         from iarnet.providers.peer.methods import REMOVE, RemoveArguments
 
-        await self._connect(provider).call(REMOVE, RemoveArguments(name=task.next_instance, epoch=TASK_EPOCH))
+        if not task.job:
+            await self._connect(provider).call(REMOVE, RemoveArguments(name=task.next_instance, epoch=TASK_EPOCH))
 
     async def wait_for_capacity(self, provider: ProviderInfo, spec: TaskSpec, count: int) -> None:
         """Let the owner answer once it would grant the reservations, or after a while."""
@@ -44,7 +50,7 @@ class PeerReservations:
         """Ask the owner to preempt for a task."""
         from iarnet.providers.peer.methods import PREEMPT, PreemptArguments
 
-        return await self._connect(provider).call(
+        return not task.job and await self._connect(provider).call(
             PREEMPT, PreemptArguments(**_describe_request(task), task_id=task.id)
         )
 

@@ -16,7 +16,12 @@ from iarnet.scheduling.placement.affinity import build_array_name
 from iarnet.scheduling.placement.devices import DeviceAllocator
 from iarnet.scheduling.placement.placer import Placer
 from iarnet.scheduling.placement.provider_ranks import Ranking
-from iarnet.scheduling.queue.task_queue import QueueDecision, assume_peer_limit, build_task_demand
+from iarnet.scheduling.queue.task_queue import (
+    QueueDecision,
+    assume_peer_limit,
+    build_task_demand,
+    list_usable_providers,
+)
 
 MAX_STORED_PROVIDERS = 5
 """How many scores, and how many rejections, a decision keeps."""
@@ -49,7 +54,7 @@ class PassReplay:
     """
 
     def __init__(self, snapshot: QueueSnapshot) -> None:
-        usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
+        usable = list_usable_providers(snapshot.providers, snapshot.queued)
         self.placer = Placer(map(assume_peer_limit, usable), snapshot.context)
         self._snapshot = snapshot
         self._devices = {state.info.id: state.capacity.devices for state in usable}

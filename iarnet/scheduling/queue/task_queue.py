@@ -102,7 +102,7 @@ class _QueuePlanner:
     """The capacity and the slots that one pass has handed out. `members` is always a single task or a gang."""
 
     def __init__(self, snapshot: QueueSnapshot) -> None:
-        usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
+        usable = list_usable_providers(snapshot.providers, snapshot.queued)
         assumed = [*map(assume_peer_limit, usable)]
         is_shared = len({task.project for task in snapshot.queued}) > 1
         totals = _sum_capacity(assumed) if is_shared else Resources()
@@ -115,6 +115,7 @@ class _QueuePlanner:
         self._pools = group_by_ledger(usable)
         self._peers = {state.info.id for state in usable if state.info.node_id}
         self._usable = usable
+        self._adopted = {s.info.id: "It runs only adopted applications." for s in usable if s.info.adopted_origin_id}
         self._slots = snapshot.max_concurrent - sum(task.needs_slot for task in snapshot.active)
         self._bookings: dict[str, Booking] = {}
         self._demands: dict[tuple[str, str, bool, bool], tuple[PlacementDemand, str]] = {}
@@ -273,10 +274,16 @@ class _QueuePlanner:
         """Return the reasons of the providers that refuse a task beside the `placed` members of its gang."""
         counts = placed or {}
         covering = (r for r in self._snapshot.refusals if r.covers(task.spec, counts.get(r.provider_id, 0) + 1))
-        return {refusal.provider_id: refusal.reason for refusal in covering}
+        return {refusal.provider_id: refusal.reason for refusal in covering} | ({} if task.job else self._adopted)
 
     def _add_siblings(self, provider_ids: Iterable[str]) -> frozenset[str]:
         return frozenset(sibling for id in provider_ids for sibling in self._pools[id])
+
+
+def list_usable_providers(providers: Iterable[ProviderState], queued: Iterable[Task]) -> list[ProviderState]:
+    """Leave out the providers of adopted applications, except those that a queued job needs."""
+    needed = {id for task in queued if task.job for id in task.spec.placement.providers}
+    return [state for state in providers if not state.info.adopted_origin_id or state.info.id in needed]
 
 
 def assume_peer_limit(state: ProviderState) -> ProviderState:
@@ -292,11 +299,18 @@ def assume_peer_limit(state: ProviderState) -> ProviderState:
 
 
 def require_possible_fit(
-    spec: TaskSpec, providers: Sequence[ProviderState], kind: TaskKind = "task", claim: ClaimState | None = None
+    spec: TaskSpec,
+    providers: Sequence[ProviderState],
+    kind: TaskKind = "task",
+    claim: ClaimState | None = None,
+    *,
+    is_job: bool = False,
 ) -> None:
     """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
     demand = build_task_demand(spec, claim=claim)
-    idle = [_make_idle(assume_peer_limit(without_cordon(s))) for s in providers if not s.info.adopted_origin_id]
+    idle = [
+        _make_idle(assume_peer_limit(without_cordon(s))) for s in providers if is_job or not s.info.adopted_origin_id
+    ]
     ranking = rank_providers([demand], idle)
     if ranking.scores and spec.gang and (count := _count_placeable(demand, idle, spec.count)) < spec.count:
         raise InsufficientCapacity(

@@ -1,13 +1,13 @@
 """Operations on jobs: listing, pausing and starting them. The store decides which ticks are due (decision 0215)."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from secrets import token_hex
 from typing import NamedTuple
 
-from iarnet.errors import ChangeInProgress, IarnetError, NotFound, RunOverlap, StoreUnavailable
+from iarnet.errors import ChangeInProgress, Conflict, IarnetError, NotFound, RunOverlap, StoreUnavailable
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
 from iarnet.models.cron import list_ticks
@@ -42,9 +42,13 @@ class Job(NamedTuple):
 
 @dataclass
 class JobService:
-    """The operations behind the routes and the workflow for jobs. They need only the store."""
+    """The operations behind the routes and the workflow for jobs. They need only the store.
+
+    `require_majority` raises `Conflict` if an application's standby may be running its jobs instead.
+    """
 
     tasks: TaskService
+    require_majority: Callable[[str], Awaitable[None]] | None = None
     _declared: dict[str, tuple[object, list[tuple[str, JobSchedule]]]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -106,7 +110,7 @@ class JobService:
     async def start_due_runs(self, job: Job, until: datetime) -> list[Task]:
         """Run or skip each tick up to `until` that has not been handled, and return the new runs. Idempotent.
 
-        A tick that has to wait for an earlier run or for a change stays due, and `reconcile` returns to it.
+        A tick that waits for an earlier run, a change or a majority stays due, and `reconcile` returns to it.
         """
         schedule, name = job.schedule, job.schedule.name
         state = next((each for each in await self._store.jobs.list_states(job.app.name) if each.name == name), None)
@@ -116,6 +120,11 @@ class JobService:
         ticks = list_ticks(
             schedule.cron, schedule.timezone, after=state.handled_until, until=until, limit=MAX_BACKLOG
         )
+        if ticks and self.require_majority:
+            try:
+                await self.require_majority(job.app.name)
+            except Conflict:
+                return []
         if ticks[1:] and schedule.overlap in ("skip", "replace"):
             await self._drop_tick(job, ticks[-2], "job.skipped", "a later tick is already due")
             ticks = ticks[-1:]
@@ -202,7 +211,7 @@ class JobService:
     ) -> Task | None:
         target = await find_job_target(self._store, run.app, run.component)
         spec = build_job_spec(target, run.name, timeout_s)
-        require_possible_fit(spec, await self._store.providers.list_states())
+        require_possible_fit(spec, await self._store.providers.list_states(), is_job=True)
         task = Task(
             id=token_hex(_TASK_ID_BYTES),
             project=app.project,

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from iarnet.config.tasks import TaskSettings
-from iarnet.errors import ProviderRefused, RunOverlap
+from iarnet.errors import Conflict, ProviderRefused, RunOverlap
 from iarnet.models.component import Component
 from iarnet.models.job import JobSchedule
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
@@ -36,10 +36,11 @@ class Shop:
         self.service = JobService(self.tasks)
         self.start = self.clock.now
 
-    async def deploy(self, node_id: str = "", **fields: Any) -> Job:
+    async def deploy(self, is_cluster: bool = False, **fields: Any) -> Job:
         state = provider_state(self.clock)
         capacity, info = Capacity(total=ROOM, used=Resources(), available=ROOM), state.info
-        changes = {"capacity": capacity, "info": info.model_copy(update={"node_id": node_id})}
+        capabilities = info.capabilities.model_copy(update={"native_services": is_cluster})
+        changes = {"capacity": capacity, "info": info.model_copy(update={"capabilities": capabilities})}
         await self.store.providers.save_state(state.model_copy(update=changes))
         await self.store.apps.create("shop", GIT)
         await self.store.deployments.begin(begin_input())
@@ -136,13 +137,25 @@ async def test_ticks_during_a_pause_or_a_stop_never_run(shop: Shop) -> None:
     assert [run.state for run in await shop.store.jobs.list_runs("shop")] == ["queued", "stopped"]
 
 
-async def test_job_on_a_peer_fails_visibly(shop: Shop) -> None:
-    job = await shop.deploy(node_id="far")
+async def test_job_in_a_cluster_fails_visibly(shop: Shop) -> None:
+    job = await shop.deploy(is_cluster=True)
     assert await shop.tick() == []
     assert await shop.list_events() == ["job.failed"]
     assert "not supported" in (await shop.store.jobs.list_states())[0].problem
     with pytest.raises(ProviderRefused):
         await shop.service.trigger(job, "alice")
+
+
+async def test_overdue_tick_waits_for_a_majority_of_the_witnesses(shop: Shop) -> None:
+    async def refuse(app: str) -> None:
+        raise Conflict(f"The standby may have adopted {app}.")
+
+    await shop.deploy()
+    shop.clock.advance(90)
+    await JobService(shop.tasks, refuse).reconcile()
+    assert await shop.list_minutes() == []
+    await shop.service.reconcile()
+    assert await shop.list_minutes() == [1]
 
 
 async def test_deleting_the_application_removes_its_state_and_stops_its_runs(shop: Shop) -> None:
