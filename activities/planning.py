@@ -484,12 +484,14 @@ class PlanningActivities:
         )
 
     async def _omit_needless_build(self, desired: DesiredInstance, snapshot: AppStateSnapshot) -> DesiredInstance:
-        """Use the image that a previous controller left on a provider. Its source may be out of this node's reach."""
+        """Use the image that a previous controller left on any provider. Its source may be out of reach."""
         state = snapshot.states[desired.provider_id]
         if not (desired.build and state.info.adopted_origin_id and state.status == "active"):
             return desired
         images = get_image_store(self._providers.get(desired.provider_id))
         is_present = images is not None and await images.list_image_volume_paths(desired.spec.image) is not None
+        if not is_present and isinstance(self._images, BuildEngines):
+            is_present = await self._images.for_architecture(state.info.architecture).has_image(desired.spec.image)
         return replace(desired, build=None) if is_present else desired
 
     def _candidate_providers(self, snapshot: AppStateSnapshot) -> list[ProviderState]:

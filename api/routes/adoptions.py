@@ -7,7 +7,7 @@ from pydantic import ConfigDict
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
-from api.permissions import ProjectDep, require
+from api.permissions import SelectedProjectDep, get_project, require
 from iarnet.errors import AlreadyExists, Conflict, NotFound, PrerequisiteMissing, StoreUnavailable
 from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.models.base import AppName, PlainText, Value
@@ -45,7 +45,7 @@ async def _get_adoption(context: ContextDep) -> AdoptionService:
     dependencies=[require("app.adopt", "app")],
 )
 async def list_adoptable_apps(adoption: Annotated[AdoptionService, Depends(_get_adoption)]) -> AdoptableAppList:
-    """Ask the running members which applications they hold, and whether their controllers are lost."""
+    """Ask the running members which applications they hold, and tell what an adoption of each would lose."""
     return AdoptableAppList(apps=await adoption.list_apps())
 
 
@@ -54,20 +54,21 @@ async def list_adoptable_apps(adoption: Annotated[AdoptionService, Depends(_get_
     operation_id="adoptApp",
     summary="Adopt an application",
     responses=error_responses(NotFound, Conflict, AlreadyExists, PrerequisiteMissing, StoreUnavailable),
-    dependencies=[require("app.adopt", "app"), Depends(_get_adoption)],
+    dependencies=[require("app.adopt", "app"), Depends(_get_adoption), Depends(get_project)],
 )
 async def adopt_app(
     app: Annotated[AppName, Path()],
     context: ContextDep,
     starter: StarterDep,
     runs: RunsDep,
-    project: ProjectDep,
+    project: SelectedProjectDep,
     body: AdoptBody = AdoptBody(),
 ) -> AdoptResult:
     """Make this admin node the controller of an application whose controller is lost. It can be repeated.
 
-    It joins the project that has its name, or else the selected one. Healing continues in the background. The
-    response names the secrets that were not recovered.
+    It joins the project that has its name, or else the selected one, or else the one that it had if this node trusts
+    that controller. Its bound resources are adopted first. Healing continues in the background. The response names
+    what was not carried over.
     """
     run = await starter.adopt(AdoptRequest(app=app, node=context.node, origin=body.origin, project=project))
     result: AdoptResult = await runs.result(run.workflow_id, run.run_id, AdoptResult)

@@ -1,4 +1,4 @@
-"""The control records of applications that run on peers, and the state that an adopter needs (decision 0110)."""
+"""The control records of applications, and the state that an adopter needs (decision 0110)."""
 
 import hashlib
 from typing import Annotated, Literal
@@ -6,14 +6,16 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from iarnet.models.app import App, Revision
+from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.app_traffic import AppMesh
+from iarnet.models.backup_target import BackupTarget
 from iarnet.models.base import AppName, Timestamp, Value, WorkflowRequest
-from iarnet.models.firewall import FirewallRule
 from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.project import DEFAULT_PROJECT, ProjectName
+from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.project import ProjectName
 from iarnet.models.provider import ProviderState
 from iarnet.models.source import SourceSnapshot
-from iarnet.models.traffic import Endpoint, Route, Service
+from iarnet.models.traffic import Endpoint, Service
 from iarnet.models.volume import VolumeRecord
 
 EXCHANGE_RECORD = "control.exchange"
@@ -21,6 +23,11 @@ LIST_RECORDS = "control.list"
 ASK_WITNESS = "control.witness"
 
 MAX_SEALED_CHARS = 2 * 1024 * 1024
+
+MAX_UPLOAD_BYTES = 1024 * 1024
+"""The largest compressed archive of uploaded code that a record carries."""
+
+CredentialKind = Literal["git", "webhook", "backup-key", "access-key", "secret-key"]
 
 _TERM_EPOCHS = 2**40
 _NODE_EPOCHS = 2**24
@@ -99,6 +106,9 @@ class ControlEntry(Value):
         aliases: On an adopter, its IDs of the providers by the names that earlier controllers used.
         missing_secrets: On an adopter, the secrets that were not recovered.
         notes: On an adopter, what else was not recovered.
+        trusted_nodes: On an adopter, the IDs of the members that earlier controllers trusted with secrets.
+        environment_of: On an adopter, the application of which it was an environment or a preview.
+        pending_import: On an adopter that has yet to write the configuration, whether it trusts its author.
         standbys: On the controller, why each running standby could not adopt the application; empty if it could.
     """
 
@@ -109,6 +119,9 @@ class ControlEntry(Value):
     aliases: dict[str, str] = {}
     missing_secrets: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    trusted_nodes: tuple[str, ...] = ()
+    environment_of: str = ""
+    pending_import: Literal["trusted", "untrusted"] | None = None
     standbys: dict[str, str] = {}
 
     @property
@@ -197,6 +210,20 @@ class RecordedSecret(Value):
     version: str = Field(pattern=r"^[0-9a-f]{24}$")
 
 
+class RecordedCredential(Value):
+    """A secret that only a node uses, and the destinations of a Git credential."""
+
+    value: str = Field(repr=False)
+    urls: tuple[str, ...] = ()
+
+
+class RecordedResource(Value):
+    """A bound resource. One that IARNet runs has a record of its own, with the origin `origin_id`."""
+
+    resource: ManagedResource
+    origin_id: _Name
+
+
 class AppState(Value):
     """The part of a controller's store that describes one application. Provider IDs are the controller's.
 
@@ -204,12 +231,20 @@ class AppState(Value):
         undeployed_edit: The last commit that was saved on the controller, if it is not among `sources`.
         aliases: Further names of providers in placement constraints.
         entry_providers: The provider whose host is each published component's address.
-        domains: The host names of the domains, which only the controller serves.
         secrets: By name; null for those that cannot be recovered.
+        credentials: Empty unless the controller is an admin node, or trusts all of them with secrets.
+        trusted_nodes: The IDs of the members that may have the application's secrets.
+        resource: The resource that runs as this application.
+        bound_apps: The applications to which that resource is bound.
+        backup_target: The target of the backup schedule, unless that is `local`.
+        has_local_backups: Some backups are in a directory of the controller's machine.
+        environment_of: The application of which this is an environment or a preview.
+        upload: The archive of uploaded code, compressed with zlib and in Base64, unless it is too large.
     """
 
     app: App
     revision: Revision
+    configuration: AppConfiguration
     sources: tuple[SourceSnapshot, ...] = ()
     undeployed_edit: str = Field(default="", pattern=r"^[0-9a-f]{0,64}$")
     providers: tuple[RecordedProvider, ...] = ()
@@ -219,24 +254,31 @@ class AppState(Value):
     ports: tuple[RecordedPort, ...] = ()
     services: tuple[Service, ...] = ()
     endpoints: tuple[Endpoint, ...] = ()
-    routes: tuple[Route, ...] = ()
-    firewall_rules: tuple[FirewallRule, ...] = ()
     mesh: AppMesh | None = None
     entry_providers: dict[str, str] = {}
-    domains: tuple[str, ...] = ()
     secrets: dict[str, RecordedSecret | None] = {}
+    credentials: dict[CredentialKind, RecordedCredential] = {}
+    trusted_nodes: tuple[_Name, ...] = ()
+    resource: ManagedResource | None = None
+    bound_resources: tuple[RecordedResource, ...] = ()
+    bound_apps: tuple[AppName, ...] = ()
+    backup_target: BackupTarget | None = None
+    has_local_backups: bool = False
+    environment_of: AppName | Literal[""] = ""
+    upload: str = Field(default="", repr=False)
 
 
 class AdoptRequest(WorkflowRequest):
     """Input of `AdoptApp`. `node` adopts. `origin`, a name or ID, selects among applications with the same name.
 
-    The application joins `project`, unless its name already belongs to another one.
+    The application joins the project that has its name, or else `project`. Without one, it joins the recorded
+    project if this node trusts the previous controller, and otherwise the default project.
     """
 
     app: AppName
     node: str
     origin: str = ""
-    project: ProjectName = DEFAULT_PROJECT
+    project: ProjectName | None = None
 
 
 class AdoptInput(Value):
@@ -258,7 +300,13 @@ class AdoptResult(Value):
 
 
 class AdoptableApp(Value):
-    """An application of another controller. `is_adoptable` means that the controller is lost."""
+    """An application of another controller.
+
+    Attributes:
+        is_adoptable: The controller is lost.
+        refusal: Why this node would refuse to adopt it, with the next step; empty if it would not.
+        notes: What an adoption would not carry over.
+    """
 
     app: AppName
     origin: str = Field(examples=["rack"])
@@ -266,6 +314,8 @@ class AdoptableApp(Value):
     controller: str = Field(examples=["rack"])
     revision: int
     is_adoptable: bool
+    refusal: str = ""
+    notes: tuple[str, ...] = ()
 
 
 def derive_adoption_epoch(newest: int, node_id: str) -> int:

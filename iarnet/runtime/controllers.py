@@ -44,6 +44,7 @@ class Controller:
         scope: Whether it runs in every `process`, or in one process per `store`. Passes overlap during a takeover.
         interval_s: The default pause before each pass.
         wake_on: The kinds of change notices that shorten a longer pause to `interval_s`.
+        on_notices: Gets the kinds and names of each batch of notices, or None if anything may have changed.
         wakeup: Its owner sets this to end any pause.
         starts_at_once: There is no pause before the first pass.
         keeps_real_time: Its pauses do not grow on an overloaded node, and nothing wakes it.
@@ -57,6 +58,7 @@ class Controller:
     scope: Literal["process", "store"]
     interval_s: float
     wake_on: Collection[str] = ()
+    on_notices: Callable[[Collection[tuple[str, str]] | None], None] | None = None
     wakeup: asyncio.Event = field(default_factory=asyncio.Event)
     starts_at_once: bool = False
     keeps_real_time: bool = False
@@ -119,14 +121,17 @@ class ControllerRunner:
             try:
                 async with aclosing(store.watch_changes()) as batches:
                     async for batch in batches:
-                        self._notify(None if batch is None else {kind for kind, _ in batch})
+                        self._notify(batch)
             except Exception as error:
                 log.debug("change notices are unavailable; polling instead", problem=repr(error))
             self._notify(None)
             await asyncio.sleep(_FIRST_RETRY_S)
 
-    def _notify(self, kinds: set[str] | None) -> None:
+    def _notify(self, batch: Collection[tuple[str, str]] | None) -> None:
+        kinds = None if batch is None else {kind for kind, _ in batch}
         for loop in self._loops:
+            if loop.controller.on_notices:
+                loop.controller.on_notices(batch)
             if any(kinds is None or kind in kinds for kind in loop.controller.wake_on):
                 loop.notify()
 

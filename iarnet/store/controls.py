@@ -16,14 +16,13 @@ from iarnet.store.apps import delete_app, find_app, insert_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import import_lease
-from iarnet.store.managed_resources import detach_preview_resources
+from iarnet.store.managed_resources import detach_preview_resources, find_resource
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.traffic import increment_traffic_version
 from iarnet.store.volumes import record_volumes
 
 _ENTRIES = select(tables.app_controls.c.entry).order_by(tables.app_controls.c.app, tables.app_controls.c.origin_id)
 _LEASE_HOLDER = select(tables.leases.c.app)
-_ROUTE_HOLDER = select(tables.routes.c.app)
 
 
 class SqlControlRepository:
@@ -54,6 +53,7 @@ class SqlControlRepository:
         def work(connection: Connection) -> None:
             increment_traffic_version(connection)
             claim_app_name(connection, state.app.name, project, now)
+            _insert_resource(connection, state, project)
             _insert_app(connection, state, deployment)
             _insert_instances(connection, state, now)
             _insert_traffic(connection, state)
@@ -62,12 +62,14 @@ class SqlControlRepository:
         await self._database.write_serializable(work)
 
     async def remove_app(self, app: str) -> None:
-        """Delete the application's rows and those of its volumes in one transaction."""
+        """Delete the application's rows, and those of its volumes and its resource, in one transaction."""
 
         def work(connection: Connection) -> None:
             detach_preview_resources(connection, app)  # an adopted preview has not ended
             delete_app(connection, app, self._clock())
             delete_rows(connection, tables.volumes, app=app)
+            delete_rows(connection, tables.resource_bindings, resource=app)
+            delete_rows(connection, tables.managed_resources, name=app)
 
         await self._database.write(work)
 
@@ -75,6 +77,17 @@ class SqlControlRepository:
 def _save(connection: Connection, entry: ControlEntry) -> None:
     key = {"app": entry.claim.app, "origin_id": entry.claim.origin_id}
     upsert_row(connection, tables.app_controls, key, {"entry": entry})
+
+
+def _insert_resource(connection: Connection, state: AppState, project: str) -> None:
+    name = state.app.name
+    if find_resource(connection, name):
+        raise _conflict_error(name, f"a resource named {name}")
+    if state.resource:
+        resource = state.resource.model_copy(update={"project": project})
+        connection.execute(
+            tables.managed_resources.insert(), {"name": name, "project": project, "resource": resource}
+        )
 
 
 def _insert_app(connection: Connection, state: AppState, deployment: Deployment) -> None:
@@ -117,13 +130,6 @@ def _insert_traffic(connection: Connection, state: AppState) -> None:
     for endpoint in state.endpoints:
         where = {"instance": endpoint.instance, "provider_id": endpoint.provider_id, "app": app}
         connection.execute(tables.endpoints.insert(), where | {"component": endpoint.component, "endpoint": endpoint})
-    for route in state.routes:
-        if select_rows(connection, _ROUTE_HOLDER, id=route.id).scalar():
-            raise _conflict_error(app, f"a route with the ID {route.id}")
-        connection.execute(tables.routes.insert(), {"id": route.id, "app": app, "route": route})
-    for rule in state.firewall_rules:
-        values = {"app": app, "id": rule.id, "source_app": rule.source_app, "rule": rule}
-        insert_if_absent(connection, tables.firewall_rules, values)
     if state.mesh:
         connection.execute(tables.app_meshes.insert(), {"app": app, "mesh": state.mesh})
 

@@ -51,7 +51,15 @@ def create_builder_pool(
         for info in (state.info for state in states):
             if info.is_peer_builder and info.home == settings.node_name:
                 addresses.append((info, create_peer_builder(settings, sources, secrets, clock, calls, info)))
-        return [BuildEngine(info.id, address, info.architecture, info.id in active) for info, address in addresses]
+        found = [BuildEngine(info.id, address, info.architecture, info.id in active) for info, address in addresses]
+        # An owner could alter an image, so it must be trusted like one that builds.
+        owners = [s.info for s in states if s.info.adopted_origin_id and s.info.trusted_with_secrets]
+        claims = [each.claim for each in await store.controls.list() if each.is_adopted_here] if owners else []
+        for info in (each for each in owners if each.id in active):
+            if apps := frozenset(claim.app for claim in claims if claim.origin_id == info.adopted_origin_id):
+                builder = create_peer_builder(settings, sources, secrets, clock, calls, info)
+                found.append(BuildEngine(info.id, builder, info.architecture, adopted_apps=apps))
+        return found
 
     registries = create_registry_client(settings, secrets)
 

@@ -19,6 +19,7 @@ from iarnet.federation.adoption.standby import StandbyService
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.app import AppEvent
+from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest, ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
@@ -44,9 +45,18 @@ class NodeControl:
         self.get_credentials = network.get_credentials
         self.list_peers = network.list_peers
         self.is_trusted_with_secrets = network.is_trusted_with_secrets
+        self.allows_remote_access = network.allows_remote_access
         self.attach_providers = peer_providers.attach_adopted
         context = ControlContext(
-            store, local.secrets, sharing.controllers, sharing.leases, network.loopback_calls, self, clock
+            store,
+            local.secrets,
+            sharing.controllers,
+            sharing.leases,
+            network.loopback_calls,
+            self,
+            clock,
+            local.sources,
+            local.resource_catalog,
         )
         self.exchange = RecordExchange(context, publishes=not local.settings.shares_store)
         self.adoption = AdoptionService(context, self.exchange, node=node, owner=local.owner)
@@ -59,12 +69,12 @@ class NodeControl:
         self._clock = clock
         self._client = client
 
-    async def run_adoption(self, claim: ControlClaim) -> None:
+    async def run_adoption(self, claim: ControlClaim, project: str | None = None) -> None:
         """Run `AdoptApp`, or join the running one. Raises `Conflict` with the reason why it has failed."""
         try:
             await self._client.execute_workflow(
                 "AdoptApp",
-                AdoptRequest(app=claim.app, node=self._node, origin=claim.origin_id),
+                AdoptRequest(app=claim.app, node=self._node, origin=claim.origin_id, project=project),
                 id=f"adopt.{claim.app}",
                 task_queue=SHARED_TASK_QUEUE,
                 id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
@@ -74,6 +84,18 @@ class NodeControl:
         except WorkflowFailureError as error:
             failure = to_deployment_failure(error.cause)
             raise Conflict(failure.message, where=claim.app, hint=failure.hint) from error
+
+    async def scan_target(self, project: str, name: str) -> None:
+        """Start `OpenBackupTarget`. It is not awaited, because the target may be out of reach."""
+        request = OpenTargetRequest(project=project, name=name)
+        await self._client.start_workflow(
+            "OpenBackupTarget",
+            request,
+            id=request.workflow_id,
+            task_queue=SHARED_TASK_QUEUE,
+            id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
+            memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
+        )
 
     async def request_healing(self, app: str) -> None:
         """Signal the health watch, as the return of a provider does."""

@@ -100,7 +100,7 @@ async def open_local_adapters(
     )
     stack.push_async_callback(providers.aclose)
     builder = create_builder_pool(
-        settings, store, sources, secrets, providers=providers, calls=network.calls, clock=clock, owner=owner
+        settings, store, sources, secrets, providers=providers, calls=network.loopback_calls, clock=clock, owner=owner
     )
 
     gateways, relays = NodeGateways(store.traffic), NodeRelays(settings, network)

@@ -65,5 +65,9 @@ class NetworkHandle:
         """Look a member up in the trust list."""
         return self.service is not None and self.service.membership.is_trusted_with_secrets(node_id, name)
 
+    def allows_remote_access(self) -> bool:
+        """Return whether members may use this node's providers."""
+        return self.service is not None and self.service.membership.allow_remote_access
+
     def _get_member(self) -> Member | None:
         return credentials.member if (credentials := self.get_credentials()) else None

@@ -150,24 +150,28 @@ class PeerProviderSupervisor:
     def _list_adopted_origins(self) -> set[str]:
         return {each.claim.origin_id for each in self._controls.list_entries() if each.is_adopted_here}
 
-    def _is_trusted(self, node_id: str, name: str) -> bool:
-        return node_id == self._network.get_node_id() or self._network.is_trusted_with_secrets(node_id, name)
+    def _is_trusted(self, node_id: str, name: str, origin_id: str = "") -> bool:
+        """Also trust a member with an origin's adopted applications if their earlier controllers did."""
+        adopted = (e for e in self._controls.list_entries() if e.is_adopted_here and e.claim.origin_id == origin_id)
+        is_inherited = any(node_id in entry.trusted_nodes for entry in adopted) and not self._network.is_revoked(
+            node_id
+        )
+        is_own = node_id == self._network.get_node_id()
+        return is_own or is_inherited or self._network.is_trusted_with_secrets(node_id, name)
 
     def _describe_adopted(
         self, states: Sequence[ProviderState], peers: Sequence[Peer], known: Sequence[ProviderInfo]
     ) -> list[ProviderState]:
         names = {peer.info.id: peer.info.name for peer in peers}
-        return [
-            state.model_copy(
-                update={
-                    "info": describe_adopted_provider(
-                        info, info.node_id, names[info.node_id], info.remote_id, origin_id=origin_id, known=known
-                    )
-                }
-            )
-            for origin_id in sorted(self._list_adopted_origins())
-            for state, info in ((state, state.info) for state in states if state.info.runs_containers)
-        ]
+
+        def describe(state: ProviderState, origin_id: str) -> ProviderState:
+            id, name = state.info.node_id, names[state.info.node_id]
+            info = state.info.model_copy(update={"trusted_with_secrets": self._is_trusted(id, name, origin_id)})
+            info = describe_adopted_provider(info, id, name, info.remote_id, origin_id=origin_id, known=known)
+            return state.model_copy(update={"info": info})
+
+        origins = sorted(self._list_adopted_origins())
+        return [describe(state, origin_id) for origin_id in origins for state in states if state.info.runs_containers]
 
     async def _attach_recorded(self, stored: Collection[ProviderState]) -> None:
         """Attach the providers that an adoption has stored. That of the lost controller is not advertised."""
@@ -189,7 +193,8 @@ class PeerProviderSupervisor:
         for id, attachment in list(self._attachments.items()):
             provider = attachment.provider
             peer = members.get(provider.info.node_id)
-            is_trusted = peer is not None and self._is_trusted(peer.info.id, peer.info.name)
+            origin_id = provider.info.adopted_origin_id
+            is_trusted = peer is not None and self._is_trusted(peer.info.id, peer.info.name, origin_id)
             # The monitor's health checks are newer than gossip.
             measured = provider.info.model_dump(include={"architecture"}) | {
                 "capabilities": provider.info.capabilities

@@ -78,18 +78,22 @@ class SettingsPlanner:
         if prepare.kind != "deploy" or request.revision is not None or request.cause not in _APPLYING_CAUSES:
             return SettingsPlan(snapshot)
         app = await self.store.apps.get(request.app)
-        is_adopted = any(each.is_adopted_here for each in await self.store.controls.list(app.name))
+        adoption = next((each for each in await self.store.controls.list(app.name) if each.is_adopted_here), None)
         file = None
-        with suppress(*((IarnetError,) if is_adopted else ())):  # an adopter may not reach the source
+        try:
             file = await self._read_file(app, prepare.commit)
+        except IarnetError:
+            # An adopter may not reach the source of the running commit, whose settings it has already.
+            if adoption and prepare.commit == app.commit:
+                return SettingsPlan(snapshot)
+            raise
         kept = tuple(list_overridden_keys(file.document, merge_overrides(app.settings, request))) if file else ()
         entries, locations = (file.entries, file.locations) if file else ({}, {})
         if not (entries or app.declared):
             return SettingsPlan(snapshot, kept)
-        if (link := await self.store.environments.find(app.name)) or is_adopted:
-            reason = "It is not applied to an adopted application."
-            if link:
-                reason = f"It applies only to {link.base}, not to its environments and previews."
+        link = await self.store.environments.find(app.name)
+        if base := link.base if link else adoption and adoption.environment_of:
+            reason = f"It applies only to {base}, not to its environments and previews."
             return SettingsPlan(snapshot, (*(keep_setting(key, reason, locations[key]) for key in entries), *kept))
         plan = await self._plan_entries(prepare, snapshot, app, entries, locations)
         return replace(plan, changes=(*plan.changes, *kept))

@@ -26,23 +26,26 @@ def adopt_app(
     session = get_session(ctx)
     result = session.client.post("adoptions", app, body={"origin": origin}, within_s=_TIMEOUT_S)
     lines = [f"Adopted {app} of {result['origin']}: revision {result['revision']} from {result['source']}."]
-    lines += [
-        f"Secret not recovered: {n}. Store it with `iarnet env secrets set {n}`." for n in result["missing_secrets"]
-    ]
     lines += [*result["notes"], f"Follow its healing with `iarnet status {app}`."]
     session.output.print_result(result, "\n".join(lines))
 
 
 def list_adoptable_apps(ctx: typer.Context) -> None:
-    """List the applications of other controllers."""
+    """List the applications of other controllers, and what an adoption would not carry over."""
     session = get_session(ctx)
     found = session.client.get("adoptions")
     if session.output.json or not found["apps"]:
         session.output.print_result(found, "No running member holds an application of another controller.")
     else:
         session.output.print_table(_COLUMNS, map(_row, found["apps"]))
+        lines = [
+            f"{each['app']}: {text}" for each in found["apps"] for text in (each["refusal"], *each["notes"]) if text
+        ]
+        if lines:
+            session.output.print_result(found, "\n".join(("", *lines)))
 
 
 def _row(app: schemas.AdoptableApp) -> tuple[str, ...]:
     adoptable = "yes" if app["is_adoptable"] else "no: its controller is running"
+    adoptable = "no: see below" if app["refusal"] else adoptable
     return app["app"], app["origin"], app["controller"], str(app["revision"]), adoptable

@@ -34,6 +34,8 @@ class AdoptableApp(TypedDict):
     controller: str
     revision: int
     is_adoptable: bool
+    refusal: NotRequired[str]
+    notes: NotRequired[list[str]]
 
 
 @final

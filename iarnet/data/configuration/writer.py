@@ -56,7 +56,8 @@ class ConfigurationWriter:
 
     A restore writes all of it, in two steps: the inputs of the revision, and what refers to its components.
     The caller checks `list_required_actions` and the source, and resolves the names of secrets. What is taken or
-    cannot apply here is left out and described in `notes`. A restriction is never left out.
+    cannot apply here is left out and described in `notes`. A restriction is never left out. Without
+    `has_certificates`, a domain with an uploaded certificate gets an internal one.
     """
 
     store: Store
@@ -66,6 +67,7 @@ class ConfigurationWriter:
     actor: str
     now: datetime
     allows_wildcards: bool = False
+    has_certificates: bool = False
     notes: list[str] = field(default_factory=list)
 
     async def create(self, configuration: AppConfiguration) -> None:
@@ -240,7 +242,7 @@ class ConfigurationWriter:
         resolve_route_port(_map_components(revision), spec.component, spec.port, "component")
         if spec.is_wildcard and not self.allows_wildcards:
             raise InvalidInput("Only an administrator of the node can add a wildcard.")
-        is_uploaded = spec.certificate == "uploaded"
+        is_uploaded = spec.certificate == "uploaded" and not self.has_certificates
         certificate = {"certificate": "internal"} if is_uploaded else {}
         await self.put(spec.host, spec.model_copy(update=certificate))
         if is_uploaded:
@@ -254,7 +256,7 @@ class ConfigurationWriter:
         revisions = {each.revision for each in spec.to if each.weight}
         if revisions - {None, revision.number if revision else None}:
             raise Conflict("Its backends do not run.")
-        taken = {each.id for each in await self.store.traffic.list_routes()}
+        taken = {each.id for each in await self.store.traffic.list_routes() if each.app != self.app}
         await self.put(make_unique_name(id, taken), spec)
 
     async def _write_services(self, configuration: AppConfiguration) -> None:

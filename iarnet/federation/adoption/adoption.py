@@ -1,16 +1,18 @@
 """Finding the applications of lost controllers, and taking control of one (decision 0110)."""
 
 import asyncio
-from collections.abc import Iterable, Iterator
+import re
 from contextlib import suppress
 
 from pydantic import ValidationError
 
-from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, NotFound, StaleEpoch
-from iarnet.federation.adoption.app_state import list_git_credentials, list_secret_names, translate_state
+from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, InvalidInput, NotFound, StaleEpoch
+from iarnet.federation.adoption.app_state import list_missing_git_credentials, translate_state
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
+from iarnet.federation.adoption.losses import list_losses
 from iarnet.federation.adoption.records import open_record, sign_record, verify_record
+from iarnet.federation.adoption.state_import import StateImport
 from iarnet.models.access import Resource
 from iarnet.models.app import AppEvent
 from iarnet.models.control import (
@@ -23,6 +25,7 @@ from iarnet.models.control import (
     ControlEntry,
     ControlRecord,
     RecordedProvider,
+    RecordedResource,
     RecordList,
     RecordQuery,
     derive_adoption_epoch,
@@ -30,18 +33,11 @@ from iarnet.models.control import (
 from iarnet.models.deployment import Deployment
 from iarnet.models.network import LIVE_STATUSES
 from iarnet.models.peer_workloads import find_component_refusal
+from iarnet.models.project import DEFAULT_PROJECT, PROJECT_NAME_PATTERN
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import ProviderLimits
 from iarnet.network.base import SealingCredentials
 from iarnet.providers.peer.candidates import describe_adopted_provider
-from iarnet.providers.peer.secrets import list_secret_names as list_spec_secrets
-from iarnet.secrets.base import (
-    app_secret_prefix,
-    find_secret_app,
-    is_reserved_secret,
-    qualify_secret_name,
-    split_secret_name,
-)
 
 _CALL_TIMEOUT_S = 10.0
 _MAX_CONCURRENT_CALLS = 32
@@ -62,18 +58,8 @@ class AdoptionService:
         """Ask the live members for the applications of other controllers. Raises `Forbidden` on a non-admin node."""
         credentials = self._require_admin()
         claims = (record.claim for record in await self._collect_records(credentials, RecordQuery()))
-        return [
-            AdoptableApp(
-                app=claim.app,
-                origin=claim.origin_name,
-                origin_id=claim.origin_id,
-                controller=claim.controller_name,
-                revision=claim.revision,
-                is_adoptable=not self._is_live(claim.controller_id),
-            )
-            for claim in claims
-            if not claim.is_deleted and claim.controller_id != credentials.member.id
-        ]
+        others = (claim for claim in claims if not claim.is_deleted and claim.controller_id != credentials.member.id)
+        return [await self._describe_app(credentials, claim) for claim in others]
 
     async def adopt(self, request: AdoptRequest, *, actor: str, run_id: str) -> AdoptResult:
         """Store an application as this node's, and tell the members. A repeated call completes an interrupted one.
@@ -92,6 +78,8 @@ class AdoptionService:
         if entry is None or not await self._has_app(request.app):
             entry = await self._import(credentials, request, actor, run_id)
         claim = entry.claim
+        if entry.pending_import:
+            entry = await self._complete_import(credentials, entry, actor)
         await self._context.leases.transfer(claim)
         await self._exchange.deliver(claim.key)
         if (current := self._context.table.find(claim.key)) and not current.is_adopted_here:
@@ -111,9 +99,90 @@ class AdoptionService:
 
     async def check_record(self, record: ControlRecord) -> None:
         """Raise the error with which the adoption of a record's application would be refused."""
-        credentials = self._require_admin()
-        await self._require_free_name(record.claim.app)
-        self._require_healable(open_record(credentials, record), credentials.member.id)
+        await self._prepare_import(self._require_admin(), record)
+
+    def trusts_controller(self, claim: ControlClaim) -> bool:
+        """Return whether the signer of a claim is an admin node, or one that this node trusts with secrets."""
+        host = self._context.host
+        is_admin = any(peer.info.id == claim.controller_id and peer.info.is_admin for peer in host.list_peers())
+        return bool(
+            claim.epoch or is_admin or host.is_trusted_with_secrets(claim.controller_id, claim.controller_name)
+        )
+
+    async def _describe_app(self, credentials: SealingCredentials, claim: ControlClaim) -> AdoptableApp:
+        refusal, notes = "", tuple[str, ...]()
+        try:
+            record = await self._fetch_record(credentials, claim.key)
+            notes = list_losses(open_record(credentials, record), is_trusted=self.trusts_controller(claim))
+            await self._prepare_import(credentials, record)
+        except IarnetError as error:
+            refusal = f"{error.message} {error.hint}".strip()
+        return AdoptableApp(
+            app=claim.app,
+            origin=claim.origin_name,
+            origin_id=claim.origin_id,
+            controller=claim.controller_name,
+            revision=claim.revision,
+            is_adoptable=not self._is_live(claim.controller_id),
+            refusal=refusal,
+            notes=notes,
+        )
+
+    async def _prepare_import(
+        self, credentials: SealingCredentials, record: ControlRecord, selected: str | None = None
+    ) -> tuple[StateImport, list[ControlClaim]]:
+        """Make all checks of an adoption. Return its import, and the bound resources that must be adopted first."""
+        claim, store = record.claim, self._context.store
+        await self._require_free_name(claim.app)
+        state = open_record(credentials, record)
+        self._require_healable(state, credentials.member.id)
+        for name in (each.spec.name for each in state.instances):
+            if await store.instances.get_spec(name):
+                hint = f"Delete its application first, or adopt {claim.app} on another admin node."
+                raise AlreadyExists(f"This node already has an instance named {name}.", where=claim.app, hint=hint)
+        known = self._context.table.find(claim.key)
+        prepared = StateImport(
+            self._context,
+            state,
+            await self._select_project(claim, state, selected),
+            is_trusted=self.trusts_controller(claim),
+            has_yielded=known is not None and known.role == "yielded",
+        )
+        await prepared.check()
+        running = (each for each in state.bound_resources if each.resource.kind == "template")
+        found = [await self._check_resource(credentials, claim, each, prepared.project, selected) for each in running]
+        return prepared, [*filter(None, found)]
+
+    async def _check_resource(
+        self,
+        credentials: SealingCredentials,
+        claim: ControlClaim,
+        bound: RecordedResource,
+        project: str,
+        selected: str | None,
+    ) -> ControlClaim | None:
+        """Check that a bound resource is or can be adopted into `project`. Return its claim if it is not yet."""
+        name, key = bound.resource.name, (bound.origin_id, bound.resource.name)
+        if not (claim.epoch or bound.origin_id == claim.origin_id):
+            message = f"The recorded state of {claim.app} is bound to another node's resource."
+            raise InvalidInput(message, where=name, hint="Check the node that sent the record.")
+        entry, pending = self._context.table.find(key), None
+        if entry and entry.is_adopted_here:
+            joined = (await self._context.store.resources.get(name)).project
+        else:
+            record = await self._fetch_record(credentials, key)
+            if record.claim.controller_id != claim.controller_id:
+                controller = record.claim.controller_name
+                message = f"{claim.app} is bound to {name}, which node {controller} controls."
+                raise Conflict(message, where=name, hint=f"Adopt {claim.app} on {controller}.")
+            if not (state := open_record(credentials, record)).resource or state.bound_resources:
+                message = f"The recorded state of {claim.app} is bound to {name}, which is not a resource."
+                raise InvalidInput(message, where=name, hint="Check the node that sent the record.")
+            joined, pending = (await self._prepare_import(credentials, record, selected))[0].project, record.claim
+        if joined != project:
+            message = f"{claim.app} would join the project {project}, but its resource {name} the project {joined}."
+            raise Conflict(message, where=name, hint=f"Run `iarnet apps adopt {claim.app} --project {joined}`.")
+        return pending
 
     async def _import(
         self, credentials: SealingCredentials, request: AdoptRequest, actor: str, run_id: str
@@ -121,18 +190,21 @@ class AdoptionService:
         member = credentials.member
         await self._require_free_name(request.app)
         record = await self._find_record(credentials, request)
-        previous, recorded = record.claim, open_record(credentials, record)
-        self._require_healable(recorded, member.id)
+        prepared, resources = await self._prepare_import(credentials, record, request.project)
+        previous, recorded, project = record.claim, prepared.state, prepared.project
+        with suppress(AlreadyExists):
+            await self._context.store.projects.create(project)
+        for resource in resources:
+            await self._context.host.run_adoption(resource, project)
         last = next(iter(await self._context.store.deployments.list(request.app, limit=1)), None)
         epoch = derive_adoption_epoch(max(previous.epoch, recorded.app.epoch, last.epoch if last else 0), member.id)
         known = [state.info for state in await self._context.store.providers.list_states()]
         providers = {
-            each.state.info.id: self._describe_provider(each, previous.origin_id, member.id, known)
+            each.state.info.id: self._describe_provider(each, recorded, previous.origin_id, member.id, known)
             for each in recorded.providers
         }
-        state = translate_state(recorded, providers, owner=self._owner, epoch=epoch)
-        project = await self._select_project(request)
-        missing = {*await self._restore_secrets(recorded, previous, project), *list_git_credentials(recorded)}
+        state = translate_state(recorded, providers, owner=self._owner, epoch=epoch, project=project)
+        missing = {*await prepared.store_secrets(), *list_missing_git_credentials(recorded)}
         claim = previous.model_copy(
             update={"controller_id": member.id, "controller_name": member.name, "epoch": epoch, "version": 0}
         )
@@ -143,7 +215,10 @@ class AdoptionService:
             holders=tuple(sorted({*(each.node_id for each in state.providers), *claim.witness_ids} - {member.id})),
             aliases=state.aliases,
             missing_secrets=tuple(sorted(missing)),
-            notes=tuple(_describe_losses(recorded)),
+            notes=list_losses(recorded, is_trusted=prepared.is_trusted),
+            trusted_nodes=recorded.trusted_nodes,
+            environment_of=recorded.environment_of,
+            pending_import="trusted" if prepared.is_trusted else "untrusted",
         )
         now, number = self._context.clock(), last.number + 1 if last else 1
         deployment = Deployment(
@@ -172,6 +247,21 @@ class AdoptionService:
         await self._context.store.events.add(
             AppEvent(time=now, app=claim.app, kind="app.adopted", actor=actor, message=message)
         )
+        return entry
+
+    async def _complete_import(
+        self, credentials: SealingCredentials, entry: ControlEntry, actor: str
+    ) -> ControlEntry:
+        """Write the configuration. Only then is the adoption announced, so that no gateway sees a part of it."""
+        async with self._context.table.lock:
+            if self._context.table.find(entry.claim.key) != entry:  # another node has adopted it
+                return entry
+            project = (await self._context.store.apps.get(entry.claim.app)).project
+            state = open_record(credentials, entry.record)
+            pending = StateImport(self._context, state, project, is_trusted=entry.pending_import == "trusted")
+            notes = (*entry.notes, *await pending.store_configuration(actor))
+            entry = entry.model_copy(update={"notes": notes, "pending_import": None})
+            await self._context.table.save(entry)
         return entry
 
     async def _wait_for_providers(self, app: str, own_id: str) -> None:
@@ -207,12 +297,17 @@ class AdoptionService:
                 "wait until `iarnet network peers ls` lists it as dead.",
             )
         if record is None or not record.sealed_state:
-            raise NotFound(
-                f"No running member has the state of an application named {app}.",
-                where=app,
-                hint="See `iarnet apps adoptable`. Only the members on which an application runs keep its state.",
-            )
+            raise _build_missing_state_error(app)
         return record
+
+    async def _fetch_record(self, credentials: SealingCredentials, key: tuple[str, str]) -> ControlRecord:
+        """Return this node's copy of a record with its state, or else that of a member."""
+        if (entry := self._context.table.find(key)) and entry.record.sealed_state:
+            return entry.record
+        for record in await self._collect_records(credentials, RecordQuery(origin_id=key[0], app=key[1])):
+            if record.sealed_state:
+                return record
+        raise _build_missing_state_error(key[1])
 
     async def _collect_records(self, credentials: SealingCredentials, query: RecordQuery) -> list[ControlRecord]:
         """Return the newest authentic record of each application. A member that fails or lies is ignored."""
@@ -262,75 +357,43 @@ class AdoptionService:
                     where=f"{component.name}.{refusal.field}",
                     hint="Restore that node, or deploy the application anew.",
                 )
+        for mount in filter(None, (each.binding.mount for each in state.revision.bindings)):
+            raise Conflict(
+                f"{app} mounts the files of {mount.resource}, which only the node that deployed it may do.",
+                where=mount.resource,
+                hint="Restore that node, or restore a backup here.",
+            )
+        if {each.resource for each in state.configuration.bindings} != {
+            b.resource.name for b in state.bound_resources
+        }:
+            message = f"The recorded state of {app} does not describe its bound resources."
+            raise InvalidInput(message, where=app, hint="Check the node that sent the record.")
         uses_secrets = {name for name, component in components.items() if component.secret_names}
         used = {each.instance.provider_id for each in state.instances if each.spec.component in uses_secrets}
         owners = (p for p in state.providers if p.state.info.id in used and p.node_id != own_id)
-        if untrusted := sorted({p.node_name for p in owners if not self._is_trusted(p, own_id)}):
+        if untrusted := sorted({p.node_name for p in owners if not self._is_trusted(p, state, own_id)}):
             raise Conflict(
                 f"{app} uses secrets on nodes that this node does not trust with secrets: {', '.join(untrusted)}.",
                 where="network.trust",
                 hint=f"Run `iarnet network trust add {untrusted[0]}` first.",
             )
 
-    async def _restore_secrets(self, state: AppState, claim: ControlClaim, project: str) -> list[str]:
-        """Store the recorded secrets, and return the names of those without a value.
-
-        This node's own secrets are never replaced, and a record cannot gain access to one by naming it.
-        """
-        app = state.app.name
-        names = list_secret_names(state.app, state.revision)
-        names |= {name for each in state.instances for name in list_spec_secrets(each.spec)}
-        names |= {name for name in state.secrets if name.startswith(f"{app_secret_prefix(app)}/")}
-        # Even one that does not exist yet: this node would later use the record's value, or disclose its own.
-        if reserved := sorted(name for name in names if is_reserved_secret(name, app)):
-            raise Conflict(
-                f"{app} uses a secret named {reserved[0]}, and that name is reserved on this node.",
-                where=reserved[0],
-                hint="Restore the controller, or deploy the application anew.",
-            )
-        self._require_project_secrets(app, project, names)
-        known = self._context.table.find(claim.key)
-        yielded = known is not None and known.role == "yielded"
-        for name in sorted(names):
-            secret, is_own = state.secrets.get(name), name.startswith(f"{app_secret_prefix(app)}/")
-            exists = await self._context.secrets.get_version(name) and not (is_own and yielded)
-            if exists and not (secret and secret.value == await self._context.secrets.get(name)):
-                raise AlreadyExists(
-                    f"{app} uses a secret named {name}, and this node has a different one with that name.",
-                    where=name,
-                    hint=f"Remove it with `iarnet env secrets rm {name}`, or adopt {app} on another admin node.",
-                )
-        for name in sorted(names):
-            if (secret := state.secrets.get(name)) and (
-                name.startswith(f"{app_secret_prefix(app)}/") or not await self._context.secrets.get_version(name)
-            ):
-                await self._context.secrets.restore(name, secret.value, secret.version)
-        return [name for name in names if not state.secrets.get(name)]
-
-    async def _select_project(self, request: AdoptRequest) -> str:
-        """Return the project that the application joins. The old controller has no say in that."""
-        projects = self._context.store.projects
-        owner = await projects.find_project(Resource(kind="app", name=request.app))
-        return owner or (await projects.get(request.project)).name
-
-    def _require_project_secrets(self, app: str, project: str, names: Iterable[str]) -> None:
-        """Refuse secrets outside the project that the application joins. Renaming one would replace its instances."""
-        for stored in sorted(each for each in names if find_secret_app(each) is None):
-            owner, name = split_secret_name(stored)
-            if owner != project or qualify_secret_name(owner, name) != stored:
-                raise Conflict(
-                    f"{app} uses the secret {name} of the project {owner}, but would join the project {project}.",
-                    where=name,
-                    hint="Create that project here if necessary, "
-                    f"and run `iarnet apps adopt {app} --project {owner}`.",
-                )
+    async def _select_project(self, claim: ControlClaim, state: AppState, selected: str | None) -> str:
+        """Return the project that an application joins, as `AdoptRequest` describes."""
+        projects, recorded = self._context.store.projects, state.app.project
+        if owner := await projects.find_project(Resource(kind="app", name=claim.app)):
+            return owner
+        if selected:
+            return (await projects.get(selected)).name
+        is_accepted = self.trusts_controller(claim) and re.fullmatch(PROJECT_NAME_PATTERN, recorded)
+        return recorded if is_accepted else DEFAULT_PROJECT
 
     def _describe_provider(
-        self, provider: RecordedProvider, origin_id: str, own_id: str, known: list[ProviderInfo]
+        self, provider: RecordedProvider, state: AppState, origin_id: str, own_id: str, known: list[ProviderInfo]
     ) -> ProviderState:
         """Return a provider's state until its monitor has measured it."""
         info = provider.state.info.model_copy(
-            update={"home": self._node, "trusted_with_secrets": self._is_trusted(provider, own_id)}
+            update={"home": self._node, "trusted_with_secrets": self._is_trusted(provider, state, own_id)}
         )
         info = describe_adopted_provider(
             info, provider.node_id, provider.node_name, provider.provider_id, origin_id=origin_id, known=known
@@ -342,10 +405,11 @@ class AdoptionService:
             update=changes | {"limits": ProviderLimits(), "seen_at": self._context.clock(), "is_advertised": False}
         )
 
-    def _is_trusted(self, provider: RecordedProvider, own_id: str) -> bool:
+    def _is_trusted(self, provider: RecordedProvider, state: AppState, own_id: str) -> bool:
         names = (peer.info.name for peer in self._context.host.list_peers() if peer.info.id == provider.node_id)
         name = next(names, provider.node_name)
-        return provider.node_id == own_id or self._context.host.is_trusted_with_secrets(provider.node_id, name)
+        is_inherited = provider.node_id in (own_id, *state.trusted_nodes)
+        return is_inherited or self._context.host.is_trusted_with_secrets(provider.node_id, name)
 
     def _is_live(self, node_id: str) -> bool:
         return any(
@@ -372,33 +436,14 @@ class AdoptionService:
         return credentials
 
 
+def _build_missing_state_error(app: str) -> NotFound:
+    hint = "See `iarnet apps adoptable`. The admin nodes and the members on which an application runs keep its state."
+    return NotFound(f"No running member has the state of an application named {app}.", where=app, hint=hint)
+
+
 def _is_selected(claim: ControlClaim, request: AdoptRequest) -> bool:
     return claim.app == request.app and request.origin in ("", claim.origin_id, claim.origin_name)
 
 
 def _is_better(record: ControlRecord, known: ControlRecord) -> bool:
     return record.claim.supersedes(known.claim) or (record.claim == known.claim and bool(record.sealed_state))
-
-
-def _describe_losses(state: AppState) -> Iterator[str]:
-    if state.app.git.declaration:
-        yield (
-            f"{state.app.name} was a resource, and is an ordinary application here. Its type, bindings and backups "
-            f"are not recovered. Schedule backups with `iarnet backups schedules set {state.app.name}`."
-        )
-    if state.app.git.is_upload:
-        yield f"The uploaded code is not recovered. Upload it again with `iarnet deploy . -a {state.app.name}`."
-    for host in state.domains:
-        yield f"The domain {host} was served by the lost controller, and is not recovered."
-    if any(endpoint.revision is None for endpoint in state.endpoints):
-        yield "External endpoints are not recovered."
-    if any(source.edit for source in state.sources):
-        app = state.app.name
-        yield (
-            f"{app} runs edits that are not in its Git repository, and the next deployment replaces them. "
-            f"Export them with `iarnet apps code patch {app} --at deployed`."
-        )
-    if state.undeployed_edit:
-        yield f"The edits up to commit {state.undeployed_edit[:12]} are not recovered, unless they were deployed."
-    if credentials := sorted(list_git_credentials(state)):
-        yield f"To fetch the source, store {credentials[0]} and pass --credential to the next deployment."

@@ -23,11 +23,17 @@ class ControlHost(Protocol):
     def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
         """Return whether a member may receive this node's secrets."""
 
+    def allows_remote_access(self) -> bool:
+        """Return whether members may use this node's providers."""
+
     async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
         """Attach the providers that have records of an origin's adopted applications, and those of one member."""
 
-    async def run_adoption(self, claim: ControlClaim) -> None:
-        """Run the workflow that adopts an application, and raise its error."""
+    async def run_adoption(self, claim: ControlClaim, project: str | None = None) -> None:
+        """Run the workflow that adopts an application, and raise its error. See `AdoptRequest` for `project`."""
+
+    async def scan_target(self, project: str, name: str) -> None:
+        """Start listing the backups in a target."""
 
     async def request_healing(self, app: str) -> None:
         """Have an application's health watch restore its revision. A missing watch is ignored."""

@@ -2,11 +2,13 @@
 
 from dataclasses import dataclass
 
+from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.federation.adoption.base import ControlHost
 from iarnet.federation.sharing.controllers import ControlTable
 from iarnet.federation.sharing.leases import LeaseService
 from iarnet.network.base import PeerCalls
 from iarnet.secrets.base import SecretStore
+from iarnet.sources.base import CommitArchiving
 from iarnet.store.base import Clock, Store
 
 
@@ -21,3 +23,5 @@ class ControlContext:
     calls: PeerCalls
     host: ControlHost
     clock: Clock
+    sources: CommitArchiving
+    catalog: ResourceCatalog

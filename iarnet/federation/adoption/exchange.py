@@ -4,12 +4,14 @@ import asyncio
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
+from typing import NamedTuple
 
 import structlog
 from pydantic import ValidationError
 
 from iarnet.errors import AlreadyExists, Forbidden, IarnetError, InvalidInput, NotFound
-from iarnet.federation.adoption.app_state import read_app_state
+from iarnet.federation.adoption.app_state import find_upload, pack_upload, read_app_state, read_credentials
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.records import sign_record, verify_record
 from iarnet.models.app import App
@@ -31,14 +33,25 @@ from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.runtime.local_health import loop_time
 
 _POLL_INTERVAL_S = 0.5
-_REVIEW_INTERVAL_S = 30.0
-"""How often a state is compared in full. A secret or a route can change without a change of its application."""
+_APP_NOTICES = ("app", "backup", "resource")
+_PROJECT_NOTICES = ("alert", "backup_target", "service", "resource")
 _CALL_TIMEOUT_S = 10.0
 _RETRY_DELAY_S = 2.0
 _MAX_CONCURRENT_CALLS = 16
 _MAX_LISTED_RECORDS = 2000
+# What one member can store on an admin node on which it has no leases.
+_MAX_RECORDS_PER_ORIGIN, _MAX_CHARS_PER_ORIGIN = 256, 32 * 1024 * 1024
 
 log = structlog.get_logger()
+
+
+class _Audience(NamedTuple):
+    """What decides who gets the records and what they contain. A change publishes all of them again."""
+
+    rotation: bytes = b""
+    admin_ids: frozenset[str] = frozenset()
+    trusted_ids: frozenset[str] = frozenset()
+    is_shared: bool = False
 
 
 @dataclass
@@ -51,7 +64,7 @@ class _Publication:
 
 
 class RecordExchange:
-    """Sends the records of this node's applications to their owners, and answers the records of other controllers.
+    """Sends the records of this node's applications to their owners and the admin nodes, and answers others'.
 
     Without `publishes`, as on a node that shares its store, the node only answers.
     """
@@ -62,7 +75,9 @@ class RecordExchange:
         self._publications: dict[tuple[str, str], _Publication] = {}
         self._reviewed: dict[str, App] = {}
         self._review_at = 0.0
-        self._rotation = b""
+        self._changed: set[str] | None = set()
+        self._audience = _Audience()
+        self._wakeup = asyncio.Event()
         self._slots = asyncio.Semaphore(_MAX_CONCURRENT_CALLS)
         self._yield_lock = asyncio.Lock()
 
@@ -120,8 +135,7 @@ class RecordExchange:
             completes = known is not None and known.claim == claim and bool(record.sealed_state)
             if known and not (claim.supersedes(known.claim) or completes):
                 return
-            if claim.epoch == 0 and (claim.is_deleted or not await self._is_holder(claim)):
-                # Anybody can be an origin, so its records take space only for as long as it has leases.
+            if claim.epoch == 0 and (claim.is_deleted or not await self._is_holder(record)):
                 if known:
                     await self._context.table.delete(claim.key)
                 return
@@ -139,12 +153,14 @@ class RecordExchange:
             if claim.epoch:
                 await self._context.leases.transfer(claim)
             await self._context.table.save(entry)
+        self._wakeup.set()
         await self._finish_yield(claim.key)
 
     async def deliver(self, key: tuple[str, str]) -> None:
         """Send an application's record to the members that lack it, and wait for the first attempts."""
         if (entry := self._context.table.find(key)) and entry.role == "controller":
             self._start_deliveries(entry)
+            self._wakeup.set()
             if tasks := list(self._publications[key].sending.values()):
                 await asyncio.wait(tasks, timeout=_CALL_TIMEOUT_S)
 
@@ -153,6 +169,7 @@ class RecordExchange:
         if (credentials := self._context.host.get_credentials()) is None or not self.publishes:
             return
         async with self._context.table.lock:
+            self._update_audience(credentials)
             if (app := await self._find_app(name)) and app.status not in CHANGING_STATUSES:
                 await self._publish_state(credentials, app)
         for entry in self._context.table.list_entries():
@@ -167,17 +184,33 @@ class RecordExchange:
             self._run_pass,
             scope="process",
             interval_s=_POLL_INTERVAL_S,
-            wake_on={"app", "peer"},
+            wake_on={"peer", *_APP_NOTICES, *_PROJECT_NOTICES},
+            on_notices=self._note_changes,
+            wakeup=self._wakeup,
             starts_at_once=True,
             close=self._cancel_deliveries,
         )
 
+    def _note_changes(self, notices: Collection[tuple[str, str]] | None) -> None:
+        if notices is None or any(kind in _PROJECT_NOTICES for kind, _ in notices):
+            self._changed = None
+        elif self._changed is not None:
+            self._changed |= {name for kind, name in notices if kind in _APP_NOTICES}
+
     async def _run_pass(self) -> float | None:
+        # A secret changes without a notice, so all states are also compared after each idle pause.
         if reviews_all := self._review_at <= loop_time():
-            self._review_at = loop_time() + _REVIEW_INTERVAL_S
-        if credentials := self._context.host.get_credentials():
-            await self._poll(credentials, reviews_all=reviews_all)
-        return None if self._context.table.list_entries() else IDLE_S
+            self._review_at = loop_time() + IDLE_S
+        changed, self._changed = self._changed, set()
+        self._reviewed = {
+            name: app
+            for name, app in self._reviewed.items()
+            if not (reviews_all or changed is None or name in changed)
+        }
+        if (credentials := self._context.host.get_credentials()) is None:
+            return None if self._context.table.list_entries() else IDLE_S
+        await self._poll(credentials, reviews_all=reviews_all)
+        return None if self._context.table.yielding else max(self._review_at - loop_time(), _POLL_INTERVAL_S)
 
     async def _cancel_deliveries(self) -> None:
         for publication in self._publications.values():
@@ -187,18 +220,12 @@ class RecordExchange:
     async def _poll(self, credentials: SealingCredentials, *, reviews_all: bool) -> None:
         for key in list(self._context.table.yielding):
             await self._finish_yield(key)
-        if credentials.rotation_document != self._rotation:
-            # The owners' copies are encrypted to the old CA's key, so all states are published again.
-            self._rotation = credentials.rotation_document
-            self._reviewed.clear()
-            for publication in self._publications.values():
-                publication.state = None
         if reviews_all:
-            self._reviewed.clear()
             await self._delete_unused_entries()
         if not self.publishes:
             return
         async with self._context.table.lock:
+            self._update_audience(credentials)
             apps = {app.name: app for app in await self._context.store.apps.list()}
             for entry in self._context.table.list_entries():
                 app = apps.get(entry.claim.app)
@@ -212,26 +239,47 @@ class RecordExchange:
             if entry.role == "controller":
                 self._start_deliveries(entry)
 
+    def _update_audience(self, credentials: SealingCredentials) -> None:
+        host = self._context.host
+        peers = [peer.info for peer in host.list_peers() if peer.status != "revoked"]
+        audience = _Audience(
+            credentials.rotation_document,  # the copies are encrypted to the CA's key
+            frozenset(each.id for each in peers if each.is_admin),
+            frozenset(each.id for each in peers if host.is_trusted_with_secrets(each.id, each.name)),
+            host.allows_remote_access(),
+        )
+        if audience != self._audience:
+            self._audience = audience
+            self._reviewed.clear()
+            for publication in self._publications.values():
+                publication.state = None
+
     async def _publish_state(self, credentials: SealingCredentials, app: App) -> None:
-        member = credentials.member
+        member, audience = credentials.member, self._audience
         entries = [
             each for each in self._context.table.list_entries() if each.claim.app == app.name and each.role != "owner"
         ]
         entry = next((each for each in entries if each.claim.created_at == app.created_at), None)
-        if entry and entry.role == "yielded":
+        if entry and (entry.role == "yielded" or entry.pending_import):
             return
-        if entry is None and not await self._uses_peers(app.name):
+        if entry is None and not self._context.host.list_peers():
             return
-        names = {peer.info.id: peer.info.name for peer in self._context.host.list_peers()}
-        aliases = entry.aliases if entry else {}
-        state = await read_app_state(
-            self._context.store, self._context.secrets, app, member=member, names=names, aliases=aliases
-        )
+        claim = entry.claim if entry else _create_claim(app, member)
+        state = await self._read_state(member, app, entry)
         if state is None or await self._find_app(app.name) != app:
             return  # a change has started, and its end is published
-        claim = entry.claim if entry else _create_claim(app, member)
+        is_local = all(each.node_id == member.id for each in state.providers) and not state.revision.witnesses
+        if is_local and not (claim.epoch or audience.is_shared):
+            if entry:
+                await self._publish_deletion(credentials, entry)
+            return
         publication = self._publications.setdefault(claim.key, _Publication())
-        if entry and publication.state and _omit_load(state) == _omit_load(publication.state):
+        if (
+            entry
+            and not claim.is_deleted
+            and publication.state
+            and _omit_load(state) == _omit_load(publication.state)
+        ):
             return
         witness_ids = tuple(each.id for each in state.revision.witnesses)
         claim = claim.model_copy(
@@ -239,6 +287,7 @@ class RecordExchange:
                 "version": self._next_version(claim),
                 "revision": state.revision.number,
                 "witness_ids": witness_ids,
+                "is_deleted": False,
             }
         )
         try:
@@ -246,11 +295,38 @@ class RecordExchange:
         except IarnetError as error:
             log.warning("application cannot be adopted", app=app.name, problem=error.message)
             record = sign_record(credentials, claim, None)
-        owners = {*(provider.node_id for provider in state.providers), *witness_ids} - {member.id}
+        owners = {*(provider.node_id for provider in state.providers), *witness_ids, *audience.admin_ids} - {
+            member.id
+        }
         entry = entry or ControlEntry(record=record, role="controller", is_origin=True)
         holders = tuple(sorted({*entry.holders, *owners}))
         await self._context.table.save(entry.model_copy(update={"record": record, "holders": holders}))
         publication.state = state
+
+    async def _read_state(self, member: Member, app: App, entry: ControlEntry | None) -> AppState | None:
+        context, audience = self._context, self._audience
+        names = {peer.info.id: peer.info.name for peer in context.host.list_peers()}
+        try:
+            state = await read_app_state(context.store, context.secrets, app, member=member, names=names, entry=entry)
+        except NotFound:  # it is being deleted or unbound, which causes another notice
+            return None
+        if state is None:
+            return None
+        upload, publication = "", self._publications.get(entry.claim.key) if entry else None
+        if source := find_upload(state):
+            before = publication.state if publication else None
+            is_packed = before and before.revision.commit == source.commit
+            upload = before.upload if before and is_packed else await pack_upload(context.sources, source)
+        # A credential opens more than this application, and every admin node can read the record.
+        is_confided = member.admin or audience.admin_ids <= audience.trusted_ids
+        update = {
+            "credentials": await read_credentials(context.secrets, state) if is_confided else {},
+            "trusted_nodes": tuple(
+                sorted({member.id, *audience.trusted_ids, *(entry.trusted_nodes if entry else ())})
+            ),
+            "upload": upload,
+        }
+        return state.model_copy(update=update)
 
     async def _publish_deletion(self, credentials: SealingCredentials, entry: ControlEntry) -> None:
         claim = entry.claim
@@ -265,12 +341,6 @@ class RecordExchange:
         elif not claim.epoch and not self._list_recipients(entry, entry.holders):
             await self._context.table.delete(claim.key)
             self._publications.pop(claim.key, None)
-
-    async def _uses_peers(self, app: str) -> bool:
-        peers = {state.info.id for state in await self._context.store.providers.list_states() if state.info.node_id}
-        return bool(peers) and any(
-            each.provider_id in peers for each in await self._context.store.instances.list(app=app)
-        )
 
     async def _find_app(self, name: str) -> App | None:
         with suppress(NotFound):
@@ -296,13 +366,20 @@ class RecordExchange:
     def _start_deliveries(self, entry: ControlEntry) -> None:
         """Send the record to its holders, and an adoption to every member, which may become an owner at any time."""
         alive = {peer.info.id for peer in self._context.host.list_peers() if peer.status == "alive"}
+        alive = set() if entry.pending_import else alive
         recipients = self._list_recipients(entry, alive if entry.claim.epoch else alive & {*entry.holders})
         sending = self._publications[entry.claim.key].sending
-        for id in [id for id, task in sending.items() if task.done()]:
-            del sending[id]
         for id in recipients:
             if id not in sending:
                 sending[id] = asyncio.create_task(self._send(entry, id))
+                sending[id].add_done_callback(partial(self._end_delivery, sending, id))
+
+    def _end_delivery(self, sending: dict[str, asyncio.Task[None]], node_id: str, task: asyncio.Task[None]) -> None:
+        """Have the next pass repeat a delivery that has failed, or follow it with a newer record."""
+        del sending[node_id]
+        if not task.cancelled():
+            task.result()  # a defect is logged, and not repeated without a pause
+            self._wakeup.set()
 
     async def _send(self, entry: ControlEntry, node_id: str) -> None:
         claim, publication = entry.claim, self._publications[entry.claim.key]
@@ -339,14 +416,25 @@ class RecordExchange:
         async with self._context.table.lock:
             for entry in self._context.table.list_entries():
                 is_copy = entry.role == "owner" and not entry.claim.epoch
-                if is_copy and not await self._is_holder(entry.claim):
+                if is_copy and not await self._is_holder(entry.record):
                     await self._context.table.delete(entry.claim.key)
 
-    async def _is_holder(self, claim: ControlClaim) -> bool:
-        """Return whether this node keeps the record of an application that was never adopted."""
-        credentials = self._context.host.get_credentials()
-        is_standby = credentials and credentials.member.admin and credentials.member.id in claim.witness_ids
-        return bool(is_standby or await self._context.leases.list_app_leases(*claim.key))
+    async def _is_holder(self, record: ControlRecord) -> bool:
+        """Return whether this node keeps the record of an application that was never adopted.
+
+        Anybody can be an origin, so a record without leases is kept only by an admin node, and within limits.
+        """
+        claim, credentials = record.claim, self._context.host.get_credentials()
+        if await self._context.leases.list_app_leases(*claim.key):
+            return True
+        if not (credentials and credentials.member.admin):
+            return False
+        same_origin = (each for each in self._context.table.list_entries() if each.claim.origin_id == claim.origin_id)
+        sizes = [len(each.record.sealed_state) for each in same_origin if each.claim.app != claim.app]
+        fits = len(sizes) < _MAX_RECORDS_PER_ORIGIN and sum(sizes, len(record.sealed_state)) <= _MAX_CHARS_PER_ORIGIN
+        if not fits:
+            log.warning("too many control records of one member", app=claim.app, node=claim.origin_name)
+        return fits
 
     def _require_credentials(self) -> SealingCredentials:
         if (credentials := self._context.host.get_credentials()) is None:

@@ -77,7 +77,7 @@ def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppSt
         raise InvalidInput(f"The recorded state of {app} is malformed.", where=app, hint=hint) from None
     instances = (part for each in state.instances for part in (each.spec, each.instance))
     parts = (state.revision, *state.sources, *instances, *state.volumes, *state.services, *state.endpoints)
-    if {state.app.name, *(part.app for part in (*parts, *state.routes, *state.firewall_rules))} != {app}:
+    if {state.app.name, (state.resource or state.app).name, *(part.app for part in parts)} != {app}:
         raise InvalidInput(f"The recorded state of {app} describes another application.", where=app, hint=_HINT)
     # A promotion lets an application run another one's images, and could name those of the adopter.
     promoted = (find_promoted_image_app(state.revision, name) for name in state.revision.images)

@@ -176,11 +176,9 @@ class StandbyService:
 
     async def _find_refusal(self, entry: ControlEntry) -> str:
         """Return why this node would not adopt an application by itself, with the next step; empty if it would."""
-        claim, host = entry.claim, self._context.host
-        is_admin = any(peer.info.id == claim.controller_id and peer.info.is_admin for peer in host.list_peers())
         # Otherwise any member could make this node run its application, by naming it and leaving.
-        if not (claim.epoch or is_admin or host.is_trusted_with_secrets(claim.controller_id, claim.controller_name)):
-            name = claim.controller_name
+        if not self._adoption.trusts_controller(entry.claim):
+            name = entry.claim.controller_name
             return f"It does not trust {name}. Run `iarnet network trust add {name}` there."
         if not entry.record.sealed_state:
             return _NO_RECORD

@@ -20,6 +20,7 @@ from iarnet.models.image import BuildRequest, BuildResult, PeerBuildRequest
 from iarnet.models.network import Member
 from iarnet.models.quantity import format_size
 from iarnet.models.registry import ImageDescription, RegistryCredential, parse_registry
+from iarnet.models.sharing import split_remote_id
 from iarnet.network.base import PeerMethods, PeerStream
 from iarnet.providers.base import ImageNamespace
 from iarnet.providers.builds.docker import DockerBuilder
@@ -65,6 +66,8 @@ class _Borrower:
 class BorrowedBuilds:
     """Builds images in the borrowers' own namespaces, and hands them out again, if `sharing.builds` is on.
 
+    An adopter gets the images of its applications in any case, because it may not have their source.
+
     Args:
         create_builder: Returns the builder for one request, without this node's credentials and build arguments.
         lock_target: Returns the lock that everyone holds who pushes under a name from this node's engines.
@@ -89,7 +92,7 @@ class BorrowedBuilds:
 
     def register(self, methods: PeerMethods) -> None:
         """Offer the methods to the members of the network."""
-        methods.add_call(builds.DESCRIBE, partial(self._answer, ImageArguments, self._describe))
+        methods.add_call(builds.DESCRIBE, partial(self._answer, ImageArguments, self._describe, only_reads=True))
         methods.add_call(builds.PUSH, partial(self._answer, PushArguments, self._push))
         methods.add_call(builds.REMOVE, partial(self._answer, AppArguments, self._remove))
         methods.add_stream(builds.BUILD, self._serve_build)
@@ -102,14 +105,17 @@ class BorrowedBuilds:
         member: Member,
         provider_id: str,
         payload: bytes,
+        *,
+        only_reads: bool = False,
     ) -> bytes:
         try:
-            return encode_result(await run(await self._admit(member, provider_id), decode_arguments(kind, payload)))
+            borrower = await self._admit(member, provider_id, only_reads)
+            return encode_result(await run(borrower, decode_arguments(kind, payload)))
         except IarnetError as error:
             return encode_error(error)
 
-    async def _admit(self, member: Member, provider_id: str) -> _Borrower:
-        if self._settings.builds:
+    async def _admit(self, member: Member, provider_id: str, only_reads: bool) -> _Borrower:
+        if self._settings.builds or (only_reads and split_remote_id(provider_id)[1]):
             scope = await self._scopes.get_scope(member, provider_id)
             provider = scope.partition.provider
             if isinstance(provider, DockerProvider) and provider.borrowed_images:
@@ -159,7 +165,7 @@ class BorrowedBuilds:
                     if chunk:
                         await stream.send(chunk)
 
-        reply = await self._answer(ImageArguments, export, member, provider_id, payload)
+        reply = await self._answer(ImageArguments, export, member, provider_id, payload, only_reads=True)
         await stream.send(b"")
         await stream.send(reply)
 

@@ -8,7 +8,14 @@ from dataclasses import dataclass
 from weakref import WeakValueDictionary
 
 from iarnet.errors import ImageUnavailable, PrerequisiteMissing, ProviderRefused, ProviderUnavailable
-from iarnet.models.image import BuildRequest, BuildResult, can_execute, is_image_name, is_locally_built
+from iarnet.models.image import (
+    BuildRequest,
+    BuildResult,
+    can_execute,
+    find_image_app,
+    is_image_name,
+    is_locally_built,
+)
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.registry import ImageDescription
 from iarnet.providers.builds.docker import DockerBuilder
@@ -25,12 +32,15 @@ class BuildEngine:
     Attributes:
         address: For a peer's engine, the builder that reaches it.
         is_active: False while its provider is unreachable or draining.
+        adopted_apps: If there are any, the engine builds nothing, and only hands out the images that their earlier
+            controllers have sent it.
     """
 
     provider_id: str
     address: EngineAddress | PeerBuilder
     architecture: str
     is_active: bool = True
+    adopted_apps: frozenset[str] = frozenset()
 
 
 class BuilderPool:
@@ -90,7 +100,7 @@ class BuilderPool:
         """Remove the application's unused images from the engines that may have built them."""
         if self._local:
             await self._get_builder(self._local).remove_images(app)
-        for engine in await self._list_remote():
+        for engine in (each for each in await self._list_remote() if not each.adopted_apps):
             if engine.is_active and not (self._local and self._local.architecture == engine.architecture):
                 with suppress(ProviderUnavailable):
                     await self._get_builder(engine).remove_images(app)
@@ -212,7 +222,7 @@ class BuilderPool:
                     return builder
             except ProviderUnavailable as error:
                 # A prebuilt image can be pulled instead, so one provider's outage must not affect the others.
-                if engine is self._local or is_locally_built(image):
+                if engine is self._local or (is_locally_built(image) and not engine.adopted_apps):
                     failure = failure or error
         if failure:
             raise failure
@@ -224,10 +234,12 @@ class BuilderPool:
             remote = [] if local else await self._list_suitable_remote()
             # A peer hands out only what it has built.
             return local or [each for each in remote if each.is_active and not isinstance(each.address, PeerBuilder)]
-        return [*filter(self._is_suitable, local), *await self._list_suitable_remote()]
+        return [*filter(self._is_suitable, local), *await self._list_suitable_remote(find_image_app(image))]
 
-    async def _list_suitable_remote(self) -> list[BuildEngine]:
-        return sorted(filter(self._is_suitable, await self._list_remote()), key=lambda engine: not engine.is_active)
+    async def _list_suitable_remote(self, app: str | None = None) -> list[BuildEngine]:
+        """Return the engines that build, and those that may have the images of the adopted application `app`."""
+        engines = (each for each in await self._list_remote() if not each.adopted_apps or app in each.adopted_apps)
+        return sorted(filter(self._is_suitable, engines), key=lambda engine: not engine.is_active)
 
     def _is_suitable(self, engine: BuildEngine) -> bool:
         return not self._architecture or can_execute(self._architecture, engine.architecture)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.e2e.federation.test_across_machines import (
     STOP_AT_ONCE,
     Nodes,
@@ -15,23 +16,25 @@ from tests.e2e.federation.test_across_machines import (
     list_objects,
     wait_for_status,
 )
-from tests.support.node.busybox import application, server, worker
+from tests.support.node.busybox import application, render_manifest, server, worker
 from tests.support.node.cluster import ClusterNode, create_cluster, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
+IMAGES = (IMAGE, HELPER_IMAGE, "redis:7")
+
 
 @pytest.fixture(scope="module")
 def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Nodes]:
-    """`node1` and `node2` are admin nodes."""
+    """`node1` and `node2` are admin nodes, and only `node1` trusts the others with secrets."""
     with create_cluster(tmp_path_factory.mktemp("nodes")) as cluster:
-        settings = {"IARNET_NETWORK__TRUST": "node1,node2,node3", "IARNET_DOCKER__PUBLISH_PORTS": "20000-20999"}
+        settings = {"IARNET_DOCKER__PUBLISH_PORTS": "20000-20999"}
         behind_nat = cluster.internet.add_host_behind_nat()
         created = Nodes(
-            cluster.add_node_with_engine(None, [IMAGE], **settings),
-            cluster.add_node_with_engine(None, [IMAGE], **settings),
+            cluster.add_node_with_engine(None, IMAGES, **settings, IARNET_NETWORK__TRUST="node2,node3"),
+            cluster.add_node_with_engine(None, IMAGES, **settings),
             cluster.add_node_with_engine(behind_nat, [IMAGE], **settings, IARNET_NETWORK__ADVERTISE_ADDR="none"),
         )
         for number, node in enumerate(created, 1):
@@ -177,6 +180,102 @@ def test_control_moves_back_to_the_origin_without_recreating_instances(nodes: No
     delete(nodes, app, origin)
     origin.ok("deploy", source.url, "--name", app)
     delete(nodes, app, origin)
+
+
+def test_adopted_application_is_an_ordinary_one(nodes: Nodes, tmp_path: Path) -> None:
+    old, adopter, app = nodes.node1, nodes.node2, "ordinary"
+    tick = "{tick: {cron: '@yearly', command: 'cat /release'}}"
+    name, text = worker(
+        "api", replicas="2", placement="{provider: [local-docker, node3], spread: true}", schedules=tick
+    )
+    store = worker("store", placement="{provider: node3}", volumes='["data:/data"]', **STOP_AT_ONCE)
+    api = (name, text.replace(f"image: {IMAGE}", "build: .") + "    stop_grace_period: 1s\n")
+    source = application(tmp_path / app, api, store, Dockerfile=f"FROM {IMAGE}\nCOPY release /\n", release="one\n")
+    manifest = (
+        tmp_path / app / "iarnet.yaml"
+    ).read_text() + "autoscalers:\n  api: {min_replicas: 2, cpu_percent: 90, "
+    source.write("iarnet.yaml", manifest + "max_replicas: 3}\n").commit()
+    old.ok("admin", "projects", "create", "red")
+    old.api("PUT", "/api/v1/secrets/token?project=red", {"value": "red-value"}).raise_for_status()
+    old.ok("--project", "red", "deploy", source.url, "--name", app, "--secret=api.env.TOKEN=token")
+    old.ok("deploy", app, "--set=api.placement.provider=local-docker,node2,node3")
+    assert nodes.list_running(app) == [["api"], [], ["api", "store"]]
+    run = ("tasks", "jobs", "run", "-a", app)
+    assert old.cli(*run, "store", "--", "sh", "-c", "echo kept > /data/file; exit 3").code == 3
+    old.ok("backups", "schedules", "set", app)
+    old.ok("tasks", "jobs", "pause", "-a", app, "tick")
+    old.ok("backups", "create", app)
+    until(lambda: "stay there" in adopter.ok("apps", "adoptable").out, "the record has the latest change")
+
+    old.kill_host()
+    (tmp_path / app).rename(tmp_path / "away")
+    until(lambda: list_adoptable(adopter) == {app: True}, "the controller is declared dead", 90)
+    assert "stay there" in adopter.ok("apps", "adopt", app).out
+
+    assert adopter.api("GET", f"/api/v1/apps/{app}").json()["project"] == "red"
+    assert app in adopter.ok("backups", "schedules", "ls").out
+    assert "paused" in adopter.ok("tasks", "jobs", "ls", app).out
+    assert adopter.ok("tasks", "jobs", "trigger", "-a", app, "tick").out == "one\n"
+    assert adopter.ok(*run, "api", "--", "sh", "-c", "echo $TOKEN | wc -c").out == "10\n"
+    # Only node3 has the image, and nobody has the source.
+    until(lambda: list_components(adopter, app) == ["api"], "the lost replica is replaced", 90)
+    wait_for_status(adopter, app, "running")
+
+    backup = adopter.ok("--json", "backups", "create", app).json["id"]
+    adopter.ok(*run, "store", "--", "rm", "/data/file")
+    adopter.ok("backups", "restore", backup, "--yes")
+    assert adopter.ok(*run, "store", "--", "cat", "/data/file").out == "kept\n"
+
+    (tmp_path / "away").rename(tmp_path / app)
+    source.write("release", "two\n").write("iarnet.yaml", manifest + "max_replicas: 4}\n").commit()
+    deploy_when_idle(adopter, app)
+    assert adopter.ok("tasks", "jobs", "trigger", "-a", app, "tick").out == "two\n"
+    (autoscaler,) = adopter.api("GET", f"/api/v1/apps/{app}/autoscalers").json()["autoscalers"]
+    assert autoscaler["policy"]["max_replicas"] == 4
+    old.restart_host()
+    until(lambda: list_objects(old, app, "container") == [], "the surplus replica is removed", 90)
+    delete(nodes, app, adopter)
+
+
+def test_local_upload_is_adopted_with_its_bound_resource(nodes: Nodes, tmp_path: Path) -> None:
+    old, adopter, app = nodes.node1, nodes.node2, "uploaded"
+    name, text = worker("client", **STOP_AT_ONCE)
+    files = {"iarnet.yaml": render_manifest((name, text.replace(f"image: {IMAGE}", "build: .")))}
+    (tmp_path / app).mkdir()
+    for path, content in (files | {"Dockerfile": f"FROM {IMAGE}\nCOPY iarnet.yaml /\n"}).items():
+        (tmp_path / app / path).write_text(content)
+    old.ok("resources", "create", "redis", "cache", "--provider", "node2")
+    old.ok("deploy", str(tmp_path / app), "--name", app, "--set=client.placement.provider=local-docker,node2")
+    old.ok("resources", "bind", "-a", app, "cache")
+    assert list_components(old, app) == ["client"]
+
+    def ask(controller: ClusterNode, command: str) -> str:
+        script = f'(printf "AUTH $REDIS_PASSWORD\\r\\n{command}\\r\\n"; sleep 1) | nc $REDIS_HOST $REDIS_PORT'
+        return controller.cli("exec", "-a", app, "client", "--", "timeout", "5", "sh", "-c", script).out
+
+    assert ask(old, "SET key kept").split() == ["+OK", "+OK"]
+
+    old.kill_host()
+    until(lambda: list_adoptable(adopter) == {app: True, "cache": True}, "the controller is declared dead", 90)
+    assert adopter.ok("--json", "apps", "adopt", app).json["notes"] == []
+
+    wait_for_status(adopter, app, "running")
+    until(lambda: "kept" in ask(adopter, "GET key"), "the client reaches its resource", 60)
+    assert "redis" in adopter.ok("resources", "ls").out
+    old.restart_host()
+    until(lambda: list_objects(old, app, "container") == [], "the surplus replica is removed", 90)
+    assert "cache" not in old.ok("resources", "ls").out
+    delete(nodes, app, adopter)
+    adopter.ok("resources", "rm", "cache", "--yes", "--delete-data")
+
+
+def deploy_when_idle(controller: ClusterNode, app: str) -> None:
+    def try_deploy() -> bool:
+        done = controller.cli("deploy", app)
+        assert done.code == 0 or "[ChangeInProgress]" in done.err, done.err
+        return done.code == 0
+
+    until(try_deploy, "no automatic change holds the lock", 120)
 
 
 def list_revisions(node: ClusterNode) -> dict[str, int]:

@@ -5,7 +5,7 @@ import shutil
 import tarfile
 from base64 import b64decode
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
-from contextlib import AsyncExitStack, aclosing
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager
 from datetime import timedelta
 from itertools import product
 from pathlib import Path
@@ -16,6 +16,10 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.sources import SourceActivities
 from iarnet.config.settings import Settings
+from iarnet.data.configuration.reader import read_configuration
+from iarnet.data.configuration.writer import ConfigurationWriter
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.creation import build_deploy_request, build_resource
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -32,7 +36,9 @@ from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.records import open_record, sign_record, verify_record
 from iarnet.models.app import Promotion
-from iarnet.models.component import BuildSpec, EnvVar
+from iarnet.models.app_configuration import AppConfiguration
+from iarnet.models.backup_target import BackupTarget
+from iarnet.models.component import BuildSpec, EnvVar, Port
 from iarnet.models.control import (
     EXCHANGE_RECORD,
     LIST_RECORDS,
@@ -44,6 +50,7 @@ from iarnet.models.control import (
     RecordedSecret,
     derive_adoption_epoch,
 )
+from iarnet.models.credential import CredentialScope
 from iarnet.models.image import BuildRequest
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import Peer
@@ -54,7 +61,8 @@ from iarnet.network.loopback import LoopbackCalls
 from iarnet.providers.builds.inputs import open_build_inputs
 from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.registry import ProviderRegistry
-from iarnet.runtime.controllers import run_controllers
+from iarnet.runtime.controllers import ControllerRunner, run_controllers
+from iarnet.secrets.credentials import read_credential
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.base import CommitRequest
 from iarnet.sources.code_repository import GitCodeRepository
@@ -86,13 +94,16 @@ class Node:
         self.table = sharing.controllers
         calls = LoopbackCalls(member.calls, member.methods, lambda: member.credentials.member)
         shared = (store, self.secrets, self.table, sharing.leases)
-        context = ControlContext(*shared, calls, self, now)
+        self.sources = GitSourceStore(directory / name / "sources", allow_file=True)
+        self.trusted: set[str] = set()
+        self.is_shared = True
+        context = ControlContext(*shared, calls, self, now, self.sources, ResourceCatalog())
         self.exchange = RecordExchange(context, publishes=True)
         self.exchange.register(member.methods)
         self.adoption = AdoptionService(context, self.exchange, node=name, owner=name)
 
-    async def adopt(self, origin: str = "", project: str = "default") -> AdoptResult:
-        request = AdoptRequest(app="shop", node=self.member.name, origin=origin, project=project)
+    async def adopt(self, origin: str = "", project: str | None = None, app: str = "shop") -> AdoptResult:
+        request = AdoptRequest(app=app, node=self.member.name, origin=origin, project=project)
         return await self.adoption.adopt(request, actor="tester", run_id=token_hex(8))
 
     async def wait_for_network(self) -> None:
@@ -105,13 +116,19 @@ class Node:
         return self.member.mode.list_peers()
 
     def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
-        return False
+        return name in self.trusted
+
+    def allows_remote_access(self) -> bool:
+        return self.is_shared
 
     async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
         """Do nothing: the applications have no instances."""
 
-    async def run_adoption(self, claim: ControlClaim) -> None:
-        await self.adopt(claim.origin_id)
+    async def run_adoption(self, claim: ControlClaim, project: str | None = None) -> None:
+        await self.adopt(claim.origin_id, project, claim.app)
+
+    async def scan_target(self, project: str, name: str) -> None:
+        """Do nothing: the targets do not exist."""
 
     async def request_healing(self, app: str) -> None:
         """Do nothing: the applications are stopped."""
@@ -279,7 +296,7 @@ async def adopt_edits(network: Network, directory: Path) -> tuple[AdoptResult, S
             EncryptedSecretStore(store.secrets, token_bytes(32)),
             network.owner.member.credentials.member,
         )
-        state = await read_app_state(store, secrets, app, member=member, names={}, aliases={})
+        state = await read_app_state(store, secrets, app, member=member, names={})
     assert state
     await network.lose_controller(state)
     upstream.write("page", "newer upstream").commit()
@@ -355,6 +372,9 @@ async def test_adoption_is_refused_without_changing_anything(network: Network) -
     }.items():
         with pytest.raises(Conflict, match=problem):
             await admin.adopt(origin)
+    refusals = {each.origin: each.refusal for each in await admin.adoption.list_apps()}
+    assert ("SYS_ADMIN" in refusals["privileged"], "has a different one" in refusals["prying"]) == (True, True)
+    assert refusals["owner"] == ""
 
     assert (await admin.store.apps.list(), await admin.store.controls.list()) == ([], [])
     assert await admin.secrets.get("token") == "the admin's own"
@@ -363,20 +383,11 @@ async def test_adoption_is_refused_without_changing_anything(network: Network) -
         await admin.adopt("replacing")
 
 
-async def test_resource_is_adopted_as_an_application_unless_a_resource_has_its_name(network: Network) -> None:
-    admin, state = network.admin, build_state()
-    git = GitSource(url="resource:shop", declaration="components: {}")
-    await network.lose_controller(state.model_copy(update={"app": state.app.model_copy(update={"git": git})}))
-    row = ManagedResource(name="shop", type="postgres", created_at=state.app.created_at)
-    await admin.store.resources.create(row)
+async def test_resource_is_not_adopted_if_a_resource_has_its_name(network: Network) -> None:
+    await network.lose_controller(build_state())
+    await network.admin.store.resources.create(ManagedResource(name="shop", type="postgres", created_at=CREATED_AT))
     with pytest.raises(AlreadyExists, match="already has a resource"):
-        await admin.adopt()
-
-    await admin.store.resources.delete("shop")
-    assert "is an ordinary application here" in (await admin.adopt()).notes[0]
-    assert (await admin.store.apps.get("shop")).git == git
-    with pytest.raises(AlreadyExists):
-        await admin.store.resources.create(row)
+        await network.admin.adopt()
 
 
 async def test_record_cannot_set_or_name_a_secret_that_the_adopter_may_use_later(network: Network) -> None:
@@ -444,7 +455,7 @@ async def test_returning_origin_yields_and_gets_the_name_back_after_the_deletion
     await origin.member.stop()
     await wait_until(lambda: any(peer.status == "dead" for peer in network.admin.list_peers()))
     await network.admin.adopt()
-    exchange = asyncio.create_task(run_controllers(network.admin.exchange.controller))
+    exchange = asyncio.create_task(run_controllers(network.admin.exchange.controller, store=network.admin.store))
 
     await origin.member.start()
 
@@ -458,3 +469,165 @@ async def test_returning_origin_yields_and_gets_the_name_back_after_the_deletion
     assert await origin.store.apps.create("shop", state.app.git)
     exchange.cancel()
     await asyncio.wait([exchange])
+
+
+GIT = GitSource(url="https://example.com/shop", credential="git")
+BUCKET = "https://s3.example.com/backups"
+SETTINGS = {
+    "bindings": [{"resource": "main"}],
+    "domains": [{"host": "shop.example.org", "component": "web"}],
+    "routes": {"all": {"component": "web", "to": [{"component": "web"}]}},
+    "firewall_rules": [{"kind": "deny-egress"}],
+    "autoscalers": {"web": {"min_replicas": 1, "max_replicas": 3, "cpu_percent": 80}},
+    "alert_rules": {"failed": {"condition": {"type": "event", "events": ["job.failed"]}}},
+    "backup_schedule": {"target": "offsite"},
+    "push": {"webhook": False, "poll_interval_s": 60},
+    "paused_jobs": ["report"],
+}
+
+
+async def store_app(node: Node, name: str, git: GitSource, project: str = "default", **component: object) -> None:
+    revision = build_state(name, ports=(Port(port=80),), **component).revision
+    await node.store.apps.create(name, git, project=project)
+    await node.store.revisions.save(revision)
+    await node.store.apps.set_revision(name, 1, 0, revision.commit)
+    await node.store.apps.set_status(name, "stopped")
+
+
+async def store_configured_shop(node: Node) -> None:
+    """Store `shop` in the project `red`, with `SETTINGS`, a private repository, a database and an S3 target."""
+    store, catalog = node.store, ResourceCatalog()
+    await store.projects.create("red")
+    main = build_resource(catalog, "main", "postgres", {}, project="red", actor="ann", now=now())
+    await store.resources.create(main)
+    await store_app(node, "main", build_deploy_request(catalog.get_type_of(main), main).git, "red")
+    await node.secrets.put("apps/main/password", "the database's")
+    keys = {"access_key_secret": "@projects/red/id", "secret_key_secret": "@projects/red/key"}
+    target = BackupTarget(name="offsite", project="red", kind="s3", location=f"{BUCKET}/shop", **keys)
+    await store.backup_policies.add_target(target)
+    for name in (*keys.values(), target.key_secret):
+        await node.secrets.put(name, f"value of {name}")
+    await node.secrets.put("@projects/red/credentials/git", "token", CredentialScope(purpose="git", urls=(GIT.url,)))
+    git = GIT.model_copy(update={"credential": "@projects/red/credentials/git"})
+    await store_app(node, "shop", git, "red", env=(EnvVar(name="PASSWORD", secret="apps/main/password"),))
+    writer = ConfigurationWriter(store=store, catalog=catalog, app="shop", project="red", actor="ann", now=now())
+    configuration = AppConfiguration.model_validate(SETTINGS | {"source": git})
+    await writer.put("main", configuration.bindings[0])
+    await writer.complete(configuration, await store.revisions.get("shop", 1))
+    assert writer.notes == []
+
+
+@asynccontextmanager
+async def publishing(node: Node) -> AsyncIterator[None]:
+    async with ControllerRunner(node.store).run(node.exchange.controller):
+        yield
+
+
+def find_state(admin: Node, app: str = "shop") -> AppState | None:
+    records = (each.record for each in admin.table.list_entries() if each.claim.app == app)
+    return next((open_record(admin.member.credentials, each) for each in records if each.sealed_state), None)
+
+
+async def hand_over(old: Node, new: Node) -> AdoptResult:
+    """Let `old` publish its applications and stop, and `new` adopt `shop`."""
+    names = [app.name for app in await old.store.apps.list()]
+    async with publishing(old):
+        await wait_until(lambda: all(find_state(new, name) for name in names))
+    await old.member.stop()
+    await wait_until(
+        lambda: any(peer.info.id == old.member.id and peer.status == "dead" for peer in new.list_peers())
+    )
+    (listed,) = (each for each in await new.adoption.list_apps() if each.app == "shop")
+    result = await new.adopt()
+    assert (listed.refusal, listed.notes) == ("", result.notes)
+    return result
+
+
+async def test_configuration_credentials_and_trust_follow_the_control_there_and_back(network: Network) -> None:
+    origin, adopter = await network.add("origin", admin=True), network.admin
+    origin.trusted.add("owner")
+    await store_configured_shop(origin)
+    before = await read_configuration(origin.store, "shop")
+
+    for old, new in ((origin, adopter), (adopter, origin)):
+        result = await hand_over(old, new)
+
+        after = await read_configuration(new.store, "shop")
+        assert after.model_copy(update={"source": before.source}) == before
+        assert [note.split()[0] for note in result.notes] == ["Alerts"]
+        assert (await new.store.resources.get("main")).type == "postgres"
+        assert await new.secrets.get("apps/main/password") == "the database's"
+        assert {app.project for app in await new.store.apps.list()} == {"red"}
+        assert (await read_credential(new.secrets, after.source.credential or "", "git", GIT.url))[0] == "token"
+        target = await new.store.backup_policies.get_target("red", "offsite")
+        assert await new.secrets.get(target.secret_key_secret) == "value of @projects/red/key"
+        assert await new.secrets.get(target.key_secret) == "value of @backups/red/offsite"
+        assert all(network.owner.member.id in entry.trusted_nodes for entry in new.table.list_entries())
+        await old.member.start()
+        async with publishing(new):
+            await wait_until(lambda old=old: {each.role for each in old.table.list_entries()} == {"yielded"})
+            await wait_until(lambda old=old: not old.table.yielding)
+        assert await old.store.resources.list_resources() == []
+
+
+async def test_member_keeps_its_credentials_from_admin_nodes_that_it_does_not_trust(network: Network) -> None:
+    admin = network.admin
+    admin.trusted.add("owner")
+    await store_configured_shop(network.owner)
+
+    result = await hand_over(network.owner, admin)
+
+    assert await admin.secrets.names() == ["apps/main/password"]
+    assert ["Git credential" in result.notes[0], "local instead of offsite" in result.notes[1]] == [True, True]
+    assert [each.target for each in await admin.store.backup_policies.list_schedules()] == ["local"]
+
+
+async def test_record_does_not_get_the_adopters_target_of_the_same_name(network: Network) -> None:
+    origin, admin = await network.add("origin", admin=True), network.admin
+    await store_configured_shop(origin)
+    await admin.store.projects.create("red")
+    own = BackupTarget(name="offsite", project="red", kind="s3", location=f"{BUCKET}/own")
+    await admin.store.backup_policies.add_target(own)
+    await admin.secrets.put(own.key_secret, "the admin's own")
+
+    await hand_over(origin, admin)
+
+    assert [each.target for each in await admin.store.backup_policies.list_schedules()] == ["offsite-2"]
+    assert await admin.store.backup_policies.get_target("red", "offsite") == own
+    assert await admin.secrets.get(own.key_secret) == "the admin's own"
+
+
+async def test_record_does_not_get_the_adopters_resource(network: Network) -> None:
+    admin, origin = network.admin, network.owner
+    await store_configured_shop(origin)
+    await admin.store.resources.create(ManagedResource(name="main", type="postgres", created_at=CREATED_AT))
+    async with publishing(origin):
+        await wait_until(lambda: find_state(admin) and find_state(admin, "main"))
+    record = next(each.record for each in admin.table.list_entries() if each.claim.app == "shop")
+    with pytest.raises(AlreadyExists, match="already has a resource named main"):
+        await admin.adoption.check_record(record)
+
+
+async def test_admin_nodes_hold_each_change_of_a_local_application_unless_it_is_private(network: Network) -> None:
+    origin, admin = network.owner, network.admin
+    await store_app(origin, "shop", GIT)
+    async with publishing(origin):
+        await wait_until(lambda: find_state(admin))
+        await origin.store.jobs.update_state("shop", "report", lambda job: job.model_copy(update={"is_paused": True}))
+        await wait_until(lambda: (state := find_state(admin)) and state.configuration.paused_jobs)
+        later, member = await network.add("later", admin=True), await network.add("member")
+        await origin.store.apps.set_description("shop", title="Shop", description="")
+        await wait_until(lambda: find_state(later))
+        assert member.table.list_entries() == []
+
+        origin.is_shared = False
+        await origin.exchange.publish("shop")
+        await wait_until(lambda: admin.table.list_entries() == later.table.list_entries() == [])
+
+
+async def test_member_can_store_only_so_many_records_on_an_admin_node(network: Network) -> None:
+    for number in range(257):
+        await network.admin.exchange.accept(
+            build_record(network.owner.member.credentials, build_state(f"app{number}"))
+        )
+    assert len(network.admin.table.list_entries()) == 256

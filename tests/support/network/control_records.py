@@ -5,6 +5,7 @@ from typing import Any
 
 from iarnet.federation.adoption.records import sign_record
 from iarnet.models.app import App, Revision
+from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.component import Component
 from iarnet.models.control import AppState, ControlClaim, ControlRecord
 from iarnet.models.resources import MIB, Resources
@@ -20,6 +21,7 @@ def build_state(app: str = "shop", **component: Any) -> AppState:
     components = (Component.model_validate(defaults | component),)
     git = GitSource(url="https://example.com/shop")
     return AppState(
+        configuration=AppConfiguration(source=git),
         app=App(name=app, git=git, status="stopped", revision=1, created_at=CREATED_AT, updated_at=CREATED_AT),
         revision=Revision(
             app=app, number=1, commit="c" * 40, tree="d" * 40, components=components, created_at=CREATED_AT

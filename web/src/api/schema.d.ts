@@ -5600,7 +5600,7 @@ export interface paths {
         };
         /**
          * List the applications of other controllers
-         * @description Ask the running members which applications they hold, and whether their controllers are lost.
+         * @description Ask the running members which applications they hold, and tell what an adoption of each would lose.
          */
         get: operations["listAdoptableApps"];
         put?: never;
@@ -5624,8 +5624,9 @@ export interface paths {
          * Adopt an application
          * @description Make this admin node the controller of an application whose controller is lost. It can be repeated.
          *
-         *     It joins the project that has its name, or else the selected one. Healing continues in the background. The
-         *     response names the secrets that were not recovered.
+         *     It joins the project that has its name, or else the selected one, or else the one that it had if this node trusts
+         *     that controller. Its bound resources are adopted first. Healing continues in the background. The response names
+         *     what was not carried over.
          */
         post: operations["adoptApp"];
         delete?: never;
@@ -6203,7 +6204,12 @@ export interface components {
         };
         /**
          * AdoptableApp
-         * @description An application of another controller. `is_adoptable` means that the controller is lost.
+         * @description An application of another controller.
+         *
+         *     Attributes:
+         *         is_adoptable: The controller is lost.
+         *         refusal: Why this node would refuse to adopt it, with the next step; empty if it would not.
+         *         notes: What an adoption would not carry over.
          */
         AdoptableApp: {
             /**
@@ -6227,6 +6233,16 @@ export interface components {
             revision: number;
             /** Is Adoptable */
             is_adoptable: boolean;
+            /**
+             * Refusal
+             * @default
+             */
+            refusal: string;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
         };
         /**
          * AdoptableAppList

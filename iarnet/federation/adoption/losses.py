@@ -1,0 +1,88 @@
+"""What an adoption does not carry over. The same list is shown before and after it."""
+
+from collections.abc import Iterator
+
+from iarnet.federation.adoption.app_state import find_upload, list_missing_git_credentials, map_target_secrets
+from iarnet.models.control import MAX_UPLOAD_BYTES, AppState
+from iarnet.models.quantity import format_size
+
+_TRUST_REMEDY = "Its controller must trust all admin nodes (`iarnet network trust add NODE`)"
+
+
+def list_losses(state: AppState, *, is_trusted: bool) -> tuple[str, ...]:
+    """Describe what an adopter lacks, with the remedies. `is_trusted` means that it trusts the controller."""
+    return (*_list_source_losses(state), *_list_backup_losses(state, is_trusted), *_list_other_losses(state))
+
+
+def find_target_obstacle(state: AppState, *, is_trusted: bool) -> str:
+    """Return why an adopter cannot use the target of the backup schedule; empty if it can, or if that is `local`."""
+    if (target := state.backup_target) is None:
+        return ""
+    if target.kind != "s3":
+        return "it is a directory of the controller's machine"
+    if not map_target_secrets(target).keys() <= state.credentials.keys():
+        return f"its keys are not recorded. {_TRUST_REMEDY}"
+    if not is_trusted and (target.allows_private or not target.location.startswith("https://")):
+        return "it may have a private address, and the adopter does not trust the controller"
+    return ""
+
+
+def _list_source_losses(state: AppState) -> Iterator[str]:
+    app, upload = state.app.name, find_upload(state)
+    if upload and not state.upload:
+        yield (
+            f"The uploaded code exceeds {format_size(MAX_UPLOAD_BYTES)} when compressed, and is not carried over. "
+            f"Upload it again with `iarnet deploy . -a {app}`."
+        )
+    elif state.app.git.is_upload and not (upload and upload.git.ref == state.app.git.ref):
+        yield f"The latest upload does not run, and is not carried over. Repeat it with `iarnet deploy . -a {app}`."
+    if any(source.edit for source in state.sources):
+        yield (
+            f"{app} runs edits that are not in its Git repository, and the next deployment replaces them. "
+            f"Export them with `iarnet apps code patch {app} --at deployed`."
+        )
+    if state.undeployed_edit:
+        yield f"The edits up to commit {state.undeployed_edit[:12]} are not recovered, unless they were deployed."
+    if credentials := sorted(list_missing_git_credentials(state)):
+        yield (
+            f"The Git credential is not recorded. {_TRUST_REMEDY}. "
+            f"Otherwise store {credentials[0]} on the adopter, and pass --credential to the next deployment."
+        )
+    if (push := state.configuration.push) and push.webhook:
+        yield f"The webhook has the controller's address. `iarnet deployments on-push show {app}` prints the new one."
+    running = {state.revision.images.get(each.spec.component) for each in state.instances}
+    for component in state.revision.components:
+        if component.schedules and component.build and state.revision.images.get(component.name) not in running:
+            yield (
+                f"The jobs of {component.name} fail if no running member has its image. "
+                f"Build it with `iarnet deploy {app} --no-fetch`."
+            )
+
+
+def _list_backup_losses(state: AppState, is_trusted: bool) -> Iterator[str]:
+    if state.backup_target and (obstacle := find_target_obstacle(state, is_trusted=is_trusted)):
+        yield f"Scheduled backups go to the adopter's target local instead of {state.backup_target.name}: {obstacle}."
+    if state.has_local_backups:
+        yield "The backups in directories of the controller's machine stay there. An S3 target is carried over."
+
+
+def _list_other_losses(state: AppState) -> Iterator[str]:
+    app, configuration = state.app.name, state.configuration
+    for name in sorted(name for name, secret in state.secrets.items() if secret is None):
+        yield f"The secret {name} has no recorded value. Store it with `iarnet env secrets set {name}`."
+    if state.environment_of:
+        yield f"{app} is no longer an environment of {state.environment_of}, and inherits no further variables."
+    if state.bound_apps:
+        yield f"A binding of {app} works only once its application is adopted too: {', '.join(state.bound_apps)}."
+    for each in state.bound_resources:
+        if each.resource.kind == "plugin":
+            yield f"{each.resource.name} becomes an external resource, which its plugin no longer manages."
+    for rule in configuration.firewall_rules:
+        if rule.source_app:
+            yield f"{rule.source_app} loses its access to {rule.component}. Add that firewall rule again."
+    if configuration.alert_rules:
+        yield "Alerts go to the adopter's receivers. The controller's receivers and silences are not carried over."
+    for name in configuration.exposed_services:
+        yield f"{name} needs a new key. Create one with `iarnet services expose {app}.{name}`."
+    for endpoint in configuration.external_endpoints:
+        yield f"Add the external endpoint {endpoint.address} of {endpoint.component} again."
