@@ -1,6 +1,7 @@
 """Routes that preview and export an application's components with overrides that are not stored."""
 
 import asyncio
+from contextlib import suppress
 
 from fastapi import APIRouter, Depends
 from pydantic import Field
@@ -26,6 +27,7 @@ from iarnet.errors import (
     Conflict,
     IarnetError,
     InvalidComponent,
+    InvalidInput,
     MissingVariable,
     NotFound,
     NothingToRun,
@@ -45,6 +47,7 @@ from iarnet.planning.dependency_graph import topological_order
 from iarnet.planning.desired_state import check_has_components, validate_component
 from iarnet.planning.override_merge import merge_overrides
 from iarnet.planning.required_variables import check_required_variables, list_unset_variables
+from iarnet.planning.revision_diff import changes_builds_or_data
 
 router = APIRouter(prefix="/api/v1", tags=["analysis"])
 
@@ -179,13 +182,19 @@ async def export_draft(
     analysis = apply_overrides(detected, overrides)
     check_has_components(app, analysis.components)
     content, notes = export_iarnet_yaml(analysis, overrides)
-    notes += await _verify_export(context, source, content, analysis, overrides)
+    differences, is_harmful = await _verify_export(context, source, content, analysis, overrides)
+    notes += differences
     settings, setting_notes = await _export_settings(context, starter.principal, app)
     keys = sorted(overrides.values | overrides.secrets)
     is_declared = any(each.detector == "iarnet.yaml" for each in detected.evidence)
-    if settings and notes and not is_declared and all(key.startswith(f"{ALL_COMPONENTS}.") for key in keys):
-        content = "# The components are detected from the repository's other files.\n"
+    is_lossy = settings and notes and all(key.startswith(f"{ALL_COMPONENTS}.") for key in keys)
+    if (is_harmful or is_lossy) and not is_declared:
+        content = (
+            "version: 1\n" * (not settings) + "# The components are detected from the repository's other files.\n"
+        )
         notes = (f"The file does not replace these overrides, so keep them: {', '.join(keys)}.",) if keys else ()
+    elif is_harmful:
+        notes = ("Do not commit this file as it is. It changes a build, or where data is kept.", *notes)
     return ExportedDraft(content=content + settings, notes=notes + setting_notes)
 
 
@@ -209,19 +218,21 @@ async def _export_settings(context: ApiContext, principal: Principal, app: str) 
 
 async def _verify_export(
     context: ApiContext, source: SourceSnapshot, content: str, expected: Analysis, overrides: AppOverrides
-) -> tuple[str, ...]:
-    """Analyze the commit with the exported file, and return notes on the differences."""
+) -> tuple[tuple[str, ...], bool]:
+    """Analyze the commit with the exported file. Return notes on what differs, and whether builds or data do."""
     if context.analyze_manifest is None:
-        return (
-            "The file was not verified with the external analyzer. Keep the overrides, and review the next plan.",
-        )
+        note = "The file was not verified with the external analyzer. Keep the overrides, and review the next plan."
+        return (note,), False
     try:
         exported = await context.analyze_manifest(source, content, get_analysis_variables(overrides))
     except (InvalidComponent, NothingToRun) as error:
-        return (f"Do not commit this file as it is. Its analysis fails: {error.message}",)
+        return (f"Do not commit this file as it is. Its analysis fails: {error.message}",), False
     except IarnetError as error:
-        return (f"The file was not verified: {error.message}",)
-    return await asyncio.to_thread(compare_export, expected, exported, overrides)
+        return (f"The file was not verified: {error.message}",), False
+    notes = await asyncio.to_thread(compare_export, expected, exported, overrides)
+    with suppress(InvalidInput):  # the notes name the override that is refused
+        exported = apply_overrides(exported, overrides)
+    return notes, changes_builds_or_data(expected.components, exported.components)
 
 
 async def _load_inputs(

@@ -34,6 +34,7 @@ class ComponentDraft:
         image_env: Environment variables that the repository's Dockerfile sets.
         service: The backing service that this component is, if any.
         inferred: True for a backing service that analysis added because the code needs it.
+        data_dirs: The volume paths that a step of the build already creates.
     """
 
     name: str
@@ -45,6 +46,7 @@ class ComponentDraft:
     profile: ProjectProfile | None = None
     service: BackingService | None = None
     inferred: bool = False
+    data_dirs: set[str] = field(default_factory=set)
     evidence: list[Evidence] = field(default_factory=list)
     warnings: list[AnalysisWarning] = field(default_factory=list)
     rewrites: list[SourceRewrite] = field(default_factory=list)
@@ -228,6 +230,8 @@ class ComponentDraft:
         known = self.facts[name]
         if name == "resources":
             self.facts[name] = _merge_resources(known, value)
+        if name == "volumes":
+            self.facts["has_other_volumes"] = True
         if name == "container":
             self.facts[name] = value.model_copy(update={key: getattr(known, key) for key in known.model_fields_set})
         if (

@@ -36,8 +36,8 @@ def apply_docker_run_options(
 
 
 def _add_volumes(draft: ComponentDraft, directories: list[str], source: FieldEvidence) -> None:
-    new = [path for path in directories if draft.add_volume(path)]
-    if new:
+    draft.facts["has_other_volumes"] = draft.facts.get("has_other_volumes") or bool(directories)
+    if [path for path in directories if draft.add_volume(path)]:
         draft.add_evidence(source, "dockerfile")
 
 

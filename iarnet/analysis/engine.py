@@ -105,10 +105,10 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     bind_development_servers,  # Reads the repository's Dockerfile, which later passes may inline.
     # Setup steps and persistent data.
     add_release_phases,  # Before the passes that inline the repository's Dockerfile.
-    chown_generated_image_volumes,  # Before volumes are added below; those passes create their own directories.
     persist_sqlite_files,  # Skips components that have a volume, so it precedes the passes that add one.
     persist_upload_dirs,
     persist_gitignored_dirs,
+    chown_generated_image_volumes,  # Skips the directories that the passes above create.
     copy_sample_configs,  # After the data directories are created, since it may copy into one.
     add_documented_volumes,  # A fallback for components that still have no volume.
     share_volumes_with_workers,  # After every pass that adds a volume.

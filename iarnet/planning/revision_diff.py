@@ -1,7 +1,7 @@
 """The configuration changes between two revisions, without the values of secrets."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
 from pydantic import Field
@@ -46,6 +46,20 @@ def diff_revisions(before: Revision, after: Revision) -> list[RevisionChange]:
         for key in sorted(old.keys() | new.keys())
         if old.get(key) != new.get(key) and (key[0] in unpaired) == (key[1] == "")
     ]
+
+
+def changes_builds_or_data(before: Iterable[Component], after: Iterable[Component]) -> bool:
+    """Return whether the components, the contents of their images, their volumes or their mounted files differ."""
+
+    def describe(component: Component) -> object:
+        build = component.build
+        lines = (build.dockerfile_inline or "").splitlines() if build else []
+        # These follow the component's command and port, which take precedence anyway.
+        steps = [line for line in lines if not line.startswith(("CMD ", "EXPOSE ", "ENV "))]
+        inputs = build and (build.context, build.dockerfile, build.target, build.overlay)
+        return inputs, steps, set(component.volumes), set(component.files)
+
+    return {each.name: describe(each) for each in before} != {each.name: describe(each) for each in after}
 
 
 def _describe_change(key: _Key, old: _Setting | None, new: _Setting | None) -> RevisionChange:

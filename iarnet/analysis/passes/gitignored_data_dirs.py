@@ -34,8 +34,9 @@ def persist_gitignored_dirs(files: RepoFiles, app: AppDraft) -> None:
                 draft.add_build_step(
                     _prepare_instruction(files, join_path(draft.root or ".", directory), directory, draft.user)
                 )
-                if draft.add_volume(f"/app/{directory}"):
-                    draft.add_evidence(FieldEvidence("volumes", directory, path), "gitignored_data_dirs")
+                draft.add_volume(f"/app/{directory}")
+                draft.data_dirs.add(f"/app/{directory}")
+                draft.add_evidence(FieldEvidence("volumes", directory, path), "gitignored_data_dirs")
 
 
 def _ignored_directories(files: RepoFiles, root: str, names: frozenset[str]) -> dict[str, str]:

@@ -42,14 +42,17 @@ _DEFAULT_PRISMA_URL = "file:./data.db"
 def persist_sqlite_files(files: RepoFiles, app: AppDraft) -> None:
     """Move the database files of each component that has no database server to a volume.
 
-    Processes with the same root directory share the volume.
+    Processes with the same root directory share the volume. Other volumes turn this off, unless they are from an
+    `iarnet.yaml` that also has this one, as an export does.
     """
     owners: dict[str, ComponentDraft] = {}
     has_server = {edge.from_ for edge in app.edges if edge.type == "database"}
     for draft in app.drafts:
         build = draft.build
         user = _runtime_user(files, draft, build) if build and draft.profile else ""
-        if not (build and user) or draft.volumes or draft.name in has_server:
+        is_exported = (source := draft.evidence_of("volumes")) and source.detector == "iarnet.yaml"
+        has_others = draft.facts.get("has_other_volumes") or (draft.volumes and not is_exported)
+        if not (build and user) or has_others or draft.name in has_server:
             continue
         in_source = [
             match
@@ -61,8 +64,9 @@ def persist_sqlite_files(files: RepoFiles, app: AppDraft) -> None:
             continue
         paths = dict.fromkeys(path for match in found for path in _candidate_paths(draft, match))
         directory = _mount_path(files, draft, build, found[0].groups[0])
-        _add_root_step(files, draft, build, _link_instruction([*paths], user, directory), user)
-        _add_volume(app, draft, owners.setdefault(draft.root or ".", draft), found[0], directory)
+        if not draft.volumes or any(volume.path == directory for volume in draft.volumes):
+            _add_root_step(files, draft, build, _link_instruction([*paths], user, directory), user)
+            _add_volume(app, draft, owners.setdefault(draft.root or ".", draft), found[0], directory)
 
 
 def _h2_files(files: RepoFiles, draft: ComponentDraft) -> list[GrepMatch]:
@@ -162,8 +166,10 @@ def _link_instruction(paths: list[str], user: str, directory: str) -> str:
 def _add_volume(
     app: AppDraft, draft: ComponentDraft, owner: ComponentDraft, match: GrepMatch, directory: str
 ) -> None:
-    shared = owner.name if owner is not draft else None
-    draft.facts["volumes"] = (Volume(name="data", path=directory, owner_component=shared),)
+    shared = owner.name if owner is not draft and not draft.volumes else None
+    name = next((volume.name for volume in owner.volumes if volume.path == directory), "data")
+    draft.facts["volumes"] = draft.volumes or (Volume(name=name, path=directory, owner_component=shared),)
+    draft.data_dirs.add(directory)
     draft.add_evidence(FieldEvidence("volumes", match.groups[0], match.path, match.line), "sqlite")
     if shared:
         app.edges.append(Edge(from_=draft.name, to=shared, type="volume", condition="started"))

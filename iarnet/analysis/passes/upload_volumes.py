@@ -52,6 +52,7 @@ def persist_upload_dirs(files: RepoFiles, app: AppDraft) -> None:
             draft.add_build_step(f"RUN mkdir -p {arguments} && chown -R {user} {arguments}{linked}")
             for name in directories:
                 draft.add_volume(f"{workdirs[-1]}/{name}", name.replace("/", "-"))
+                draft.data_dirs.add(f"{workdirs[-1]}/{name}")
 
 
 def _upload_directories(files: RepoFiles, draft: ComponentDraft) -> list[str]:

@@ -8,12 +8,9 @@ from iarnet.analysis.declarations.dockerfile.stages import DockerfileStage, find
 
 
 def chown_generated_image_volumes(_files: RepoFiles, app: AppDraft) -> None:
-    """Create and chown the directories of declared volumes in generated images.
-
-    Passes that add a volume later create its directory themselves.
-    """
+    """Create and chown the directories of declared volumes in generated images."""
     for draft in app.drafts:
-        writable = " ".join(quote(volume.path) for volume in draft.volumes if not volume.read_only)
+        writable = " ".join(quote(v.path) for v in draft.volumes if not (v.read_only or v.path in draft.data_dirs))
         if draft.user and writable:
             draft.add_build_step(f"RUN mkdir -p {writable} && chown {draft.user} {writable}")
 

@@ -10,6 +10,7 @@ from api.context import ApiContext
 from iarnet.analysis.service.base import analyzer_source_digest
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
+from iarnet.models.component import Volume
 from tests.unit.api.conftest import DB, EDGES, TREE, WEB
 
 SHOP = "/api/v1/apps/shop"
@@ -71,6 +72,18 @@ async def test_draft_lists_required_variables(client: httpx.AsyncClient) -> None
 async def test_export_includes_the_overrides_of_the_request(client: httpx.AsyncClient) -> None:
     response = await client.post(f"{SHOP}/export", json={"settings": {"cache.add": "redis:7"}})
     assert list(yaml.safe_load(response.json()["content"])["components"]) == ["web", "db", "cache"]
+
+
+async def test_export_leaves_out_components_that_it_would_change(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    async def analyze_manifest(*_: object) -> Analysis:
+        return Analysis(
+            tree=TREE, components=(WEB.model_copy(update={"volumes": (Volume(name="a", path="/a"),)}), DB)
+        )
+
+    object.__setattr__(shop, "analyze_manifest", analyze_manifest)
+    exported = (await client.post(f"{SHOP}/export", json={"settings": {"web.replicas": "2"}})).json()
+    assert yaml.safe_load(exported["content"]) == {"version": 1}
+    assert exported["notes"] == ["The file does not replace these overrides, so keep them: web.replicas."]
 
 
 async def test_refs_refuse_a_password_in_the_url_and_an_unknown_credential(client: httpx.AsyncClient) -> None:
