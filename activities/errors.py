@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any
 
+from pydantic import ValidationError
 from temporalio import activity
 from temporalio.api.common.v1 import Payload
 from temporalio.exceptions import ActivityError, ApplicationError, FailureError, TimeoutError, TimeoutType
@@ -171,8 +172,7 @@ class _ErrorCounter:
         if info.schedule_to_close_timeout:
             spare = info.schedule_to_close_timeout - (info.start_to_close_timeout or timedelta())
             return sys.maxsize if 0 < spare.total_seconds() <= now - since else 1
-        bounded = info.retry_policy is None or info.retry_policy.maximum_attempts
-        return self._counts[key][0] if bounded else 1
+        return 1 if _is_endless(info) else self._counts[key][0]
 
     def reset(self) -> None:
         info = activity.info()
@@ -216,6 +216,8 @@ class _ActivityInbound(ActivityInboundInterceptor):
             # traceback.
             activity.logger.exception("unexpected error")
             final = self._errors.count(error) >= _UNEXPECTED_ERROR_LIMIT
+            # The same input is invalid again, and retrying until a deadline would hold the application's lock.
+            final = final or (isinstance(error, ValidationError) and not _is_endless(activity.info()))
             message = self._secrets.redact(str(error))
             raise ApplicationError(message, type=type(error).__name__, non_retryable=final) from None
 
@@ -228,6 +230,11 @@ class _ActivityInbound(ActivityInboundInterceptor):
                 raise
             path, hint = str(error.filename or ""), "Free up disk space; pending work then resumes."
             raise StoreUnavailable("No space left on a disk of the node.", where=path, hint=hint) from None
+
+
+def _is_endless(info: activity.Info) -> bool:
+    """Return whether an activity is retried without any limit, as those of watches are."""
+    return not (info.schedule_to_close_timeout or info.retry_policy is None or info.retry_policy.maximum_attempts)
 
 
 def _find_app(arguments: Sequence[object]) -> str:

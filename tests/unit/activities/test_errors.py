@@ -6,13 +6,14 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from pydantic import TypeAdapter
 from temporalio.common import RetryPolicy
 from temporalio.exceptions import ApplicationError
 from temporalio.testing import ActivityEnvironment
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
 from activities.errors import ActivityFailureInterceptor
-from activities.options import DEPLOY_OPTIONS, with_rollback_deadline
+from activities.options import DEPLOY_OPTIONS, LOCAL_ACTIVITY_OPTIONS, with_rollback_deadline
 from iarnet.errors import GatewayUnavailable, ProviderError, ProviderUnavailable, StoreUnavailable
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 
@@ -79,6 +80,20 @@ async def test_outages_have_higher_limits(error: type[Exception], limit: int) ->
 async def test_unlimited_attempts_never_become_final(error: type[Exception]) -> None:
     intercepted = interceptor(FailingActivity(error))
     assert not any([await is_final(intercepted, n, attempts=0) for n in range(1, 30)])
+
+
+async def test_invalid_model_fails_at_once_unless_a_watch_builds_it() -> None:
+    class InvalidResult(FailingActivity):
+        async def execute_activity(self, input: ExecuteActivityInput) -> Any:
+            return TypeAdapter(int).validate_python("many")
+
+    intercepted, env = interceptor(InvalidResult()), environment(attempt=1, attempts=0)
+    assert await is_final(intercepted, attempt=1)
+    assert not await is_final(intercepted, attempt=1, attempts=0)
+    env.info = replace(env.info, schedule_to_close_timeout=LOCAL_ACTIVITY_OPTIONS["schedule_to_close_timeout"])
+    with pytest.raises(ApplicationError) as raised:
+        await env.run(intercepted.execute_activity, CALL)
+    assert raised.value.non_retryable
 
 
 async def test_success_resets_error_count() -> None:
