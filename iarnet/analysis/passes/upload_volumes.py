@@ -4,7 +4,7 @@ PocketBase's data directory is handled the same way.
 """
 
 import re
-from posixpath import dirname, normpath, relpath
+from posixpath import dirname, join, normpath, relpath
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
@@ -37,6 +37,11 @@ _PATH_LITERAL = re.compile(r"(?<![tvrg]\()(?<!\[)[\"']([^\"'\s]{1,100})[\"']")
 _RELATIVE_TO_FILE = re.compile(r"\broot_path\b|\((?:os\.path\.)?dirname\(__file__\)")
 _ASSET_DIRS = split_into_word_set("assets css files fonts images img includes js pictures public static")
 """Directories for the site's own assets, which ship with each image."""
+_FILE_FIELD = re.compile(r"\bmodels\.(?:File|Image)Field\(((?:[^()]|\([^()]{0,200}\)){0,500})\)")
+_UPLOAD_TO = re.compile(r"upload_to ?= ?[\"']([\w-]{1,40})[/\"']")
+_MEDIA_ROOT = r"^\s{0,40}MEDIA_ROOT\b"
+_MODELS_PATH = re.compile(r"(?:^|/)models(?:\.py$|/)")
+_CHANGED_DIRECTORY = re.compile(r"(?:^cd |--chdir[ =])([\w./-]{1,100})")
 _WORKDIR = re.compile(r"^WORKDIR (\S+)$", re.MULTILINE)
 
 
@@ -53,6 +58,27 @@ def persist_upload_dirs(files: RepoFiles, app: AppDraft) -> None:
             for name in directories:
                 draft.add_volume(f"{workdirs[-1]}/{name}", name.replace("/", "-"))
                 draft.data_dirs.add(f"{workdirs[-1]}/{name}")
+        if draft.facts.get("framework") == "django" and "django-storages" not in draft.dependencies:
+            _persist_file_fields(files, draft, workdirs[-1])
+
+
+def _persist_file_fields(files: RepoFiles, draft: ComponentDraft, workdir: str) -> None:
+    """Add seeded volumes for Django's uploads, which are stored among the code if `MEDIA_ROOT` is not set.
+
+    Setting it would hide existing files. The names are those that planning gives to such volumes (decision 0293).
+    """
+    root = draft.root or "."
+    if any(files.grep(_MEDIA_ROOT, root, (".py",), literals=("MEDIA_ROOT",))):
+        return
+    texts = {p: files.text(p) or "" for p in files.find_by_suffix((".py",), root) if _MODELS_PATH.search(p)}
+    changed = _CHANGED_DIRECTORY.search(str(draft.facts.get("start_command")))
+    base = join(workdir, changed[1] if changed else "")
+    fields = ((field[1], path) for path, text in texts.items() for field in find_regex_matches(_FILE_FIELD, text))
+    found = {normpath(join(base, *_UPLOAD_TO.findall(text)[:1])): p for text, p in fields if "storage" not in text}
+    for directory in sorted(found)[:20]:
+        if draft.add_volume(directory, directory[1:].replace("/", "-").lower()[-36:]):
+            draft.facts["volumes"] = (*draft.volumes[:-1], draft.volumes[-1].model_copy(update={"seed": "directory"}))
+            draft.add_evidence(FieldEvidence("volumes", directory, found[directory]), "upload_volumes")
 
 
 def _upload_directories(files: RepoFiles, draft: ComponentDraft) -> list[str]:

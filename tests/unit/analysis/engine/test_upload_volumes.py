@@ -116,3 +116,25 @@ def test_declared_mount_is_not_duplicated() -> None:
     manifest = '{"scripts": {"start": "node a.js"}, "dependencies": {"express": "4", "multer": "1"}}'
     [web] = analyze(InMemorySourceTree({"package.json": manifest, "a.js": code, "compose.yaml": compose})).components
     assert [volume.path for volume in web.volumes] == ["/app/uploads"]
+
+
+@pytest.mark.parametrize(
+    ("directory", "arguments", "setting", "expected"),
+    [
+        ("", "upload_to='docs/%Y/'", "", [("app-docs", "/app/docs", "directory")]),
+        ("src/", "_('File'),\n upload_to='docs'", "", [("app-src-docs", "/app/src/docs", "directory")]),
+        ("", "upload_to=choose_path", "", [("app", "/app", "directory")]),
+        ("", "", "", [("app", "/app", "directory")]),
+        ("", "storage=bucket", "", []),
+        ("", "upload_to='docs/'", "MEDIA_ROOT = BASE_DIR / 'media'", [("media", "/app/media", None)]),
+    ],
+)
+def test_persists_file_fields(directory: str, arguments: str, setting: str, expected: list[object]) -> None:
+    project = {
+        "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
+        "shop/settings.py": setting,
+        "shop/wsgi.py": "application = 1",
+        "docs/models.py": f"class Doc(models.Model):\n    file = models.FileField({arguments})\n",
+    }
+    component, _ = analyze_project({"requirements.txt": "django"} | {directory + k: v for k, v in project.items()})
+    assert [(volume.name, volume.path, volume.seed) for volume in component.volumes] == expected
