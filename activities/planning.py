@@ -366,6 +366,8 @@ class PlanningActivities:
         operations, kept = operations + staging.operations, kept + staging.kept
         operations = await self._add_image_operations(prepare, target, placed, snapshot, operations)
         operations = network.add_operations(operations, kept, reroutes=staging.is_new)
+        # An application that was recreated from a backup has a revision that has never run.
+        tested = snapshot.previous if snapshot.last_successful_epoch else None
         operations = add_setup_hints(add_release_steps(operations, revision, steps), revision)
         return Plan(
             app=request.app,
@@ -375,7 +377,7 @@ class PlanningActivities:
             cause=request.cause,
             operations=operations,
             kept=kept,
-            smoke_tests=select_smoke_tests(request, revision, snapshot.previous, snapshot.problems),
+            smoke_tests=select_smoke_tests(request, revision, tested, snapshot.problems),
             placement=placed.placement,
             entry_providers=dict(network.request.entry_providers),
             image_pins={c.name: c.image_pin for c in revision.components if c.image_pin},

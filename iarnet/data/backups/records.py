@@ -55,6 +55,10 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
     await store.backups.update(restore.backup_id, lambda backup: apply_checks(backup, restore, failure, now))
     result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
     update = {**result, "replaced_volumes": ()}
+    if restore.starts_app and not failure:
+        problems = (await store.apps.get(restore.app)).problems
+        notes = [f"{restore.app} runs with a problem in {p.component}: {p.message} {p.remedy}" for p in problems]
+        update["notes"] = restore.with_notes(notes).notes
     restore = await store.backups.update_restore(
         id, lambda stored: stored.model_copy(update=update) if stored.status == "running" else stored
     )
