@@ -18,7 +18,7 @@ from iarnet.models.environment import PreviewPolicy
 from iarnet.models.job import DEFAULT_JOB_TIMEOUT_S, JobSchedule
 from iarnet.models.quantity import format_bandwidth, format_milli_units
 from iarnet.models.resources import MIB
-from iarnet.models.variables import SECRET_REFERENCE, format_variable_key
+from iarnet.models.variables import SECRET_REFERENCE, format_variable_key, has_plain_credential
 from iarnet.planning.release_phase import format_command
 
 _COMMAND_DETECTORS = ("iarnet.yaml", "procfile", "platforms", "render")
@@ -72,7 +72,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
     placement, release = component.placement, component.release
     spec = {
         "kind": component.kind,
-        **_export_source(component),
+        **_export_source(component, overrides),
         "command": _export_command(component, analysis),
         "release_command": "auto"
         if release.migrate == "always"
@@ -137,11 +137,13 @@ def _format_size(size: int) -> str | None:
     return None if not size else str(size) if size % MIB else f"{size // MIB}Mi"
 
 
-def _export_source(component: Component) -> dict[str, Any]:
+def _export_source(component: Component, overrides: AppOverrides) -> dict[str, Any]:
     build = component.build
     if build is None:
         return {"image": component.image}
-    inputs = _drop_empty({"args": build.args, "secrets": [each.name for each in build.secrets]})
+    prefix = f"{component.name}.build.args."
+    args = {name: v for name, v in build.args.items() if not has_plain_credential(prefix + name, v, overrides)}
+    inputs = _drop_empty({"args": args, "secrets": [each.name for each in build.secrets]})
     if build.dockerfile is None:
         return {"root": component.root, "build": inputs}
     dockerfile = posixpath.relpath(f"/{build.dockerfile}", f"/{build.context}")
@@ -186,7 +188,8 @@ def _export_variables(component: Component, overrides: AppOverrides) -> dict[str
         key = format_variable_key(variable.name, component.name)
         if format_variable_key(variable.name) in keys and key not in keys:
             continue
-        if key in overrides.secrets or SECRET_REFERENCE.search(variable.value or ""):
+        value = variable.value or ""
+        if key in overrides.secrets or SECRET_REFERENCE.search(value) or has_plain_credential(key, value, overrides):
             secrets[variable.name] = None
         elif _is_generated_secret(variable):
             secrets[variable.name] = variable.secret

@@ -35,6 +35,10 @@ SECRET_ID_BYTES = 12
 SECRET_REFERENCE = re.compile(r"__secret_([0-9a-f]{24})__")
 """A reference to a secret variable. It has only word characters, so it survives URL parsing and shell splitting."""
 _SECRET_NAME = re.compile(r"apps/[a-z0-9-]+/\.env/([0-9a-f]{24})")
+_SENSITIVE_NAME = re.compile(r"(?i)SECRET|PASS|PWD|TOKEN|KEY|CREDENTIAL|PRIVATE|DSN|(?:DATABASE|DB|MONGO\w*)_UR[IL]")
+_MIN_CREDENTIAL_CHARS = 6
+"""A shorter value, such as that of `KEY_SIZE`, occurs in other values by chance."""
+_URL_PASSWORD = re.compile(r"://[^/:@\s]*:[^/@\s]+@")
 VARIABLE_NAME_PATTERN = r"[A-Za-z_][A-Za-z0-9_.-]{0,255}"
 
 
@@ -58,6 +62,24 @@ def parse_variable_key(key: str) -> tuple[str, str] | None:
     """Return the component (or `*`) and the variable that an override key sets, or None for any other key."""
     component, _, field = key.partition(".")
     return (component, field.removeprefix("env.")) if field.startswith("env.") else None
+
+
+def is_sensitive(name: str, value: str = "") -> bool:
+    """Return whether a variable looks like a credential, by its name or by a password in its URL."""
+    return bool(_SENSITIVE_NAME.search(name) or _URL_PASSWORD.search(value))
+
+
+def has_plain_credential(key: str, value: str, overrides: AppOverrides) -> bool:
+    """Return whether the setting `key` has a credential from an unencrypted override.
+
+    That is its own override, or an application variable that a Compose file has interpolated into `value`.
+    """
+    return any(
+        is_sensitive(other.rpartition(".")[2], text)
+        for other, text in overrides.values.items()
+        if text and (text == value if other == key else other.startswith(f"{ALL_COMPONENTS}.env.") and text in value)
+        if other == key or len(text) >= _MIN_CREDENTIAL_CHARS
+    )
 
 
 def variable_secret_prefix(app: str) -> str:

@@ -142,6 +142,9 @@ class ReleasePlanner:
         old = self.previous and self.previous.get_component(name)
         has_run = any(each.startswith(version) for each in history.completed)
         if self._is_repeat or has_run or (old and old.replicas and old.release.setup == release.setup):
+            if f"{name}.setup_command" in self.request.settings and self.request.cause != "retry":
+                command = _format_exec(self.revision.app, name, release.setup)
+                yield f"{WARNING_PREFIX}The setup command of {name} runs only once. To run it again, use `{command}`."
             return
         if self.request.cause == "start" and self.previous is None and not all(is_empty):  # restored from a backup
             return
@@ -217,6 +220,21 @@ def add_setup_hints(operations: Iterable[Operation], revision: Revision) -> tupl
     return tuple(
         op.model_copy(update={"failure_hint": hints[op.component]}) if op.spec and op.component in hints else op
         for op in operations
+    )
+
+
+def suggest_schema_command(revision: Revision, component: Component, *, is_running: bool) -> str:
+    """Return the remedy for a missing table. A setup command that has run is repeated in the running instance."""
+    app, setting, setup = revision.app, suggest_schema_setting(revision, component), component.release.setup
+    deploy = f"`iarnet deploy {app} --set {setting}`"
+    if not (setup and setting.endswith("=COMMAND")):
+        return f"Create the schema: {deploy}."
+    if not is_running:
+        return f"The setup command runs only once. Run another command that adds the table: {deploy}."
+    return (
+        f"The setup command runs only once, because it may delete data. To run it again, use "
+        f"`iarnet backups create {app}`, then `{_format_exec(app, component.name, setup)}`, then "
+        f"`iarnet deploy {app} --force-recreate`. To run another command instead, use {deploy}."
     )
 
 

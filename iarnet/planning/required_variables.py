@@ -1,15 +1,12 @@
 """The required variables of an application that have no value. They are reported together."""
 
-import re
 from collections.abc import Iterable, Sequence
 
 from iarnet.errors import MissingVariable
 from iarnet.models.analysis import Analysis, format_location
 from iarnet.models.component import Component
 from iarnet.models.deployment import UnsetVariable
-from iarnet.models.variables import UNSET_VALUE, format_variable_key
-
-_SENSITIVE_NAME = re.compile(r"(?i)SECRET|PASS|PWD|TOKEN|KEY|CREDENTIAL|PRIVATE|DSN|(?:DATABASE|DB|MONGO\w*)_UR[IL]")
+from iarnet.models.variables import UNSET_VALUE, format_variable_key, is_sensitive
 
 
 def list_unset_variables(analysis: Analysis, components: Iterable[Component] = ()) -> tuple[UnsetVariable, ...]:
@@ -31,7 +28,7 @@ def list_unset_variables(analysis: Analysis, components: Iterable[Component] = (
         if each.required and not each.is_set
         if not (each.name in interpolated and each.name in _list_declared(analysis, c))
     ]
-    return tuple(each.model_copy(update={"sensitive": bool(_SENSITIVE_NAME.search(each.name))}) for each in found)
+    return tuple(each.model_copy(update={"sensitive": is_sensitive(each.name)}) for each in found)
 
 
 def check_required_variables(app: str, unset: Sequence[UnsetVariable]) -> None:
@@ -42,13 +39,7 @@ def check_required_variables(app: str, unset: Sequence[UnsetVariable]) -> None:
     for each in unset:
         place, reason = each.location and f" ({each.location})", each.message and f": {each.message}"
         described.setdefault(each.name, f"{each.name}{place}{reason}")
-    options = " ".join(
-        f"--set {format_variable_key(each.name, each.component)}=VALUE"
-        if each.component
-        else f"--env {each.name}=VALUE"
-        for each in unset
-    )
-    hint = f"Run `iarnet deploy {app} {options}`. In a terminal, `iarnet deploy {app}` asks for the values."
+    hint = f"Run {format_setting_command(app, unset)}. In a terminal, `iarnet deploy {app}` asks for the values."
     if any(each.component for each in unset):
         hint += f" If a component does not need a variable, give it the value {UNSET_VALUE}."
     raise MissingVariable(
@@ -57,6 +48,21 @@ def check_required_variables(app: str, unset: Sequence[UnsetVariable]) -> None:
         hint=hint,
         variables=tuple(each.model_dump() for each in unset),
     )
+
+
+def format_setting_command(app: str, unset: Sequence[UnsetVariable], placeholder: str = "VALUE") -> str:
+    """Return the command that sets the variables, in backticks. It stores the sensitive ones as secrets."""
+    options = [
+        f"--set {format_variable_key(each.name, each.component)}={placeholder}"
+        if each.component
+        else f"--env {each.name}={placeholder}"
+        for each in unset
+        if not each.sensitive
+    ]
+    if lines := dict.fromkeys(f"{each.name}={placeholder}" for each in unset if each.sensitive):
+        command = " ".join((f"iarnet deploy {app}", *options, "--secret-env-file FILE"))
+        return f"`{command}`, where FILE is outside the repository and has a line for each secret: {', '.join(lines)}"
+    return f"`iarnet deploy {app} {' '.join(options)}`"
 
 
 def _list_declared(analysis: Analysis, component: Component) -> set[str]:

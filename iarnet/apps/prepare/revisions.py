@@ -36,7 +36,7 @@ from iarnet.models.network import Peer
 from iarnet.models.plan import PortDiscovery
 from iarnet.models.resource_binding import ResourceBinding
 from iarnet.models.source import IMAGE_URL_PREFIX, SourceSnapshot
-from iarnet.models.variables import get_analysis_variables
+from iarnet.models.variables import format_variable_key, get_analysis_variables
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.build_inputs import bind_build_inputs, describe_build_inputs, list_explicit_variables
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
@@ -685,7 +685,8 @@ def _validate(revision: Revision, analysis: Analysis | None = None) -> Revision:
 
 def _select_required_variables(request: ChangeRequest, components: Sequence[Component]) -> ChangeRequest:
     """Return the request with only the overrides that give a value to a required variable or to a file."""
-    required = {f"{c.name}.env.{env.name}" for c in components for env in c.env if env.required}
+    names = [(c.name, env.name) for c in components for env in c.env if env.required]
+    required = {format_variable_key(name, owner) for component, name in names for owner in (component, None)}
     required |= {f"{c.name}.file.{file.name}" for c in components for file in c.files}
     required |= {f"{c.name}.build.{each.name}" for c in components for each in c.build_secrets}
 

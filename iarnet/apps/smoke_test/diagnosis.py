@@ -15,10 +15,12 @@ from iarnet.errors import InstanceExited, NotReady
 from iarnet.models.analysis import AnalysisWarning, format_location
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
-from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.deployment import DeploymentFailure, UnsetVariable
 from iarnet.models.problem import Problem
+from iarnet.models.variables import is_sensitive
 from iarnet.monitoring.exit_reason import find_exit_reason
-from iarnet.planning.release_phase import suggest_schema_setting
+from iarnet.planning.release_phase import suggest_schema_command
+from iarnet.planning.required_variables import format_setting_command
 from iarnet.planning.smoke_tests import is_smoke_tested
 
 _LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1", "[::1]", "0.0.0.0")
@@ -59,12 +61,18 @@ class Observation:
     addresses: Collection[httpx.URL] = ()
     warnings: Sequence[AnalysisWarning] = ()
     redact: Callable[[str], str] = str
+    is_running: bool = True
 
     def report(self, code: str, message: str, evidence: Sequence[str], remedy: str) -> Problem:
         """Return a problem of the component."""
         lines = tuple(self.redact(line)[:_MAX_EVIDENCE_CHARS] for line in dict.fromkeys(evidence) if line)
         message, remedy, lines = self.redact(message), self.redact(remedy), lines[:_MAX_EVIDENCE]
         return Problem(code=code, component=self.component.name, message=message, evidence=lines, remedy=remedy)
+
+    def format_setting(self, name: str) -> str:
+        """Return the command that gives a variable of the component a value of the user's choice."""
+        variable = UnsetVariable(name=name, component=self.component.name, sensitive=is_sensitive(name))
+        return format_setting_command(self.revision.app, [variable], "…")
 
     def format_deploy(self, *settings: str) -> str:
         """Return the command that deploys the application with these `KEY=VALUE` overrides, in backticks."""
@@ -98,7 +106,7 @@ def diagnose_failure(revision: Revision, failure: DeploymentFailure) -> tuple[Pr
     component = revision.get_component(failure.component)
     if component is None or failure.code not in _START_FAILURES or not is_smoke_tested(component):
         return ()
-    problems = diagnose(Observation(revision=revision, component=component, log=failure.log))
+    problems = diagnose(Observation(revision=revision, component=component, log=failure.log, is_running=False))
     offered = set(_OVERRIDE_KEY.findall(failure.hint))
     return tuple(each for each in problems if offered.isdisjoint(_OVERRIDE_KEY.findall(each.remedy)))
 
@@ -153,13 +161,10 @@ def _explain(seen: Observation, cause: Cause) -> tuple[str, str]:
     app, name, subject, deploy = seen.revision.app, seen.component.name, cause.subject, seen.format_deploy()
     match cause.code:
         case "missing-table":
-            command = f"`iarnet deploy {app} --set {suggest_schema_setting(seen.revision, seen.component)}`"
-            return f"The database lacks {subject or 'migrations'}.", f"Create the schema: {command}."
+            remedy = suggest_schema_command(seen.revision, seen.component, is_running=seen.is_running)
+            return f"The database lacks {subject or 'migrations'}.", remedy
         case "missing-variable":
-            return (
-                f"The variable {subject} is not set.",
-                f"Set it: `iarnet deploy {app} --set {name}.env.{subject}=…`.",
-            )
+            return f"The variable {subject} is not set.", f"Set it: {seen.format_setting(subject)}."
         case "missing-module":
             remedy = f"Add its package to the project's runtime dependencies, commit, and run {deploy}."
             return f"The module {subject} is not installed.", remedy
@@ -209,6 +214,8 @@ def _suggest_address(seen: Observation, address: str) -> str:
     if variable and target and not variable.secret:
         value = pattern.sub(target, variable.value or "")
         return f"Use the component {target}: {seen.format_deploy(f'{name}.env.{variable.name}={value}')}."
+    if variable and (variable.secret or is_sensitive(variable.name, variable.value or "")):
+        return f"Correct the address: `iarnet env set -a {seen.revision.app} -c {name} --sensitive {variable.name}`."
     if variable:
         return f"Correct the address: `iarnet deploy {seen.revision.app} --set {name}.env.{variable.name}=…`."
     example = f"{target}:{port}" if target else "that of a server which it can reach"

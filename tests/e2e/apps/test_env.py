@@ -107,7 +107,7 @@ def test_variables_are_interpolated_and_secrets_stay_secret(running: NodeProcess
     refused = running.cli("deploy", source.url, "--name", app)
     message = " ".join(refused.err.split())
     assert "TITLE (compose.yaml:5): name the site; PASSWORD (compose.yaml:10): ask the team" in message
-    assert f"iarnet deploy {app} --env TITLE=VALUE --env PASSWORD=VALUE" in message
+    assert f"iarnet deploy {app} --env TITLE=VALUE --secret-env-file FILE" in message
 
     (secret_file := repositories / "secret.env").write_text(f"PASSWORD='{PASSWORD}'\nTOKEN={TOKEN}\n")
     options = ("--env", "TITLE=Shop", "--env", tag, "--secret-env-file", str(secret_file))

@@ -565,6 +565,28 @@ async def test_required_variables_can_be_set_one_at_a_time(harness: PlanningHarn
     assert (await harness.deploy(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations
 
 
+async def test_required_variable_is_also_kept_for_the_application(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web", env="{A: , B: }")))
+    with pytest.raises(MissingVariable):
+        await harness.deploy(ChangeRequest(app="shop", settings={"*.env.A": "1"}))
+    assert (await harness.deploy(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations
+
+
+async def test_revision_that_has_never_run_is_smoke_tested(harness: PlanningHarness, tmp_path: Path) -> None:
+    """An application that is recreated from a backup has a revision, but no successful deployment."""
+
+    async def select_tests() -> tuple[str, ...]:
+        return (await harness.plan(await harness.begin(ChangeRequest(app="shop"), dry_run=True))).smoke_tests
+
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    begun = await harness.begin(ChangeRequest(app="shop"))
+    plan = await harness.plan(begun)
+    await harness.store.apps.set_revision("shop", plan.revision, begun.deployment.epoch, plan.commit)
+    assert await select_tests() == ("web",)
+
+
 async def test_variables_of_compose_and_of_all_components_are_reported_together(
     harness: PlanningHarness, tmp_path: Path
 ) -> None:
@@ -578,7 +600,8 @@ async def test_variables_of_compose_and_of_all_components_are_reported_together(
     with pytest.raises(MissingVariable) as refused:
         await harness.deploy(ChangeRequest(app="shop"))
     assert refused.value.message.endswith("TITLE (compose.yaml:2); OWNER (a/app.py:3); API_TOKEN (b/app.py:3).")
-    assert "shop --env TITLE=VALUE --set a.env.OWNER=VALUE --set b.env.API_TOKEN=VALUE`" in refused.value.hint
+    assert "shop --env TITLE=VALUE --set a.env.OWNER=VALUE --secret-env-file FILE`" in refused.value.hint
+    assert "a line for each secret: API_TOKEN=VALUE." in refused.value.hint
     assert [each["sensitive"] for each in refused.value.variables] == [False, False, True]
 
 

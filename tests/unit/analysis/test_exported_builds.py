@@ -5,6 +5,7 @@ import pytest
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.export_comparison import compare_export
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis.yaml_export import export_iarnet_yaml
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
@@ -55,3 +56,15 @@ def test_other_declared_volume_gets_no_database() -> None:
 def test_lost_rewrite_is_detected() -> None:
     before, after = analyze_with_export({"index.php": "<?php\nmysqli_connect('localhost', 'root', '', 'shop');"})
     assert changes_builds_or_data(before.components, after.components)
+
+
+def test_export_omits_credentials_in_plain_overrides() -> None:
+    compose = "services: {web: {build: ., environment: {LOGIN: 'me:${PASSWORD}'}}}"
+    tree = InMemorySourceTree(NOTES | {"Dockerfile": DOCKERFILE, "compose.yaml": compose})
+    values = {"web.env.API_KEY": "hunter1", "web.env.MAIL": "smtp://me:hunter2@mail", "web.env.MODE": "fast"}
+    overrides = AppOverrides(values=values | {"*.env.PASSWORD": "hunter3", "web.build.args.NPM_TOKEN": "hunter4"})
+    analysis = apply_overrides(analyze(tree, variables={"PASSWORD": "hunter3"}), overrides)
+    content, _ = export_iarnet_yaml(analysis, overrides)
+    assert "hunter" not in content
+    assert "MODE: fast" in content
+    assert "API_KEY: null" in content

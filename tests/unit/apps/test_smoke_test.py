@@ -181,6 +181,12 @@ def test_remedies_name_the_component_that_an_address_means() -> None:
     assert "--set postgres.add=postgres:15 --set web.needs.postgres=healthy`" in database.remedy
 
 
+def test_remedy_stores_a_credential_as_a_secret() -> None:
+    [plain], [secret] = (find_problems(log=[f"KeyError: '{name}'"]) for name in ("WIKI_OWNER", "MAIL_API_KEY"))
+    assert "`iarnet deploy shop --set web.env.WIKI_OWNER=…`" in plain.remedy
+    assert "`iarnet deploy shop --secret-env-file FILE`" in secret.remedy
+
+
 def test_a_change_elsewhere_fixes_a_table_but_no_module() -> None:
     log = ["no such table: notes", "Error: Cannot find module 'ejs'"]
     assert [each.code for each in find_problems(log=log, outdated_lines=2)] == ["missing-module"]

@@ -20,6 +20,7 @@ from iarnet.planning.release_phase import (
     ReleasePlanner,
     add_release_steps,
     find_external_database,
+    suggest_schema_command,
     suggest_schema_setting,
 )
 
@@ -176,3 +177,14 @@ def test_auto_needs_a_detected_migration_tool() -> None:
     with pytest.raises(InvalidComponent) as raised:
         analyze(InMemorySourceTree({"iarnet.yaml": "components: {web: {image: nginx, release_command: auto}}"}))
     assert raised.value.where == "iarnet.yaml:1"
+
+
+def test_setup_command_that_has_run_is_offered_with_exec() -> None:
+    revision, command = build_revision(setup_command="flask init-db"), "`iarnet exec -a shop web -- flask init-db`"
+    web = revision.get_component("web")
+    assert web
+    assert command in suggest_schema_command(revision, web, is_running=True)
+    assert command not in suggest_schema_command(revision, web, is_running=False)
+    assert plan(revision, revision)[1] == []
+    [warning] = plan(revision, revision, {"settings": {"web.setup_command": "flask init-db"}})[1]
+    assert command in warning
