@@ -11,7 +11,7 @@ from typing import Any
 
 import structlog
 
-from iarnet.errors import IarnetError, NodeUnreachable, NotFound
+from iarnet.errors import Conflict, IarnetError, NodeUnreachable, NotFound
 from iarnet.models.gossip import Preset
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
@@ -22,7 +22,8 @@ from iarnet.network.gossip.rate_limit import TokenBucket
 from iarnet.network.gossip.replication import SEND_BYTES_PER_S
 from iarnet.network.gossip_codec import encode_message
 from iarnet.network.gossip_gate import GossipGate
-from iarnet.network.gossip_peers import PeerView
+from iarnet.network.gossip_peers import CLONE_HINT, PeerView
+from iarnet.network.transport.status import sanitize_text
 from iarnet.runtime.local_health import loop_time
 
 _MAX_LATENESS_S = 0.25
@@ -37,7 +38,12 @@ log = structlog.get_logger()
 
 
 class GossipEngine:
-    """The implementation of `GossipService`. Use it from one event loop. `clock` returns the wall-clock time."""
+    """The implementation of `GossipService`. Use it from one event loop. `clock` returns the wall-clock time.
+
+    Attributes:
+        refusal: Set for good once this process has turned out to be a clone. It then has no links.
+        on_refusal: Called when that happens.
+    """
 
     def __init__(
         self,
@@ -47,6 +53,8 @@ class GossipEngine:
         preset: Preset,
         clock: Callable[[], datetime],
     ) -> None:
+        self.refusal: IarnetError | None = None
+        self.on_refusal: Callable[[], None] = lambda: None
         self._dialer = dialer
         self._sink = sink
         self._preset = preset
@@ -110,7 +118,7 @@ class GossipEngine:
         self._apply_effects()
 
     def list_peers(self) -> Sequence[Peer]:
-        """Return all known peers. A running clone of this node is among them."""
+        """Return all known peers. A clone of this node is among them."""
         return self._view.list_peers()
 
     def locate_member(self, node_id: str) -> MemberLocation | None:
@@ -118,7 +126,7 @@ class GossipEngine:
         record = self._core.table.get(node_id)
         if record is None or node_id == self._core.context.node_id:
             return None
-        claim = record.entry.claim
+        claim = self._core.find_entry(record).claim
         addresses = tuple(dict.fromkeys(filter(None, (record.dialed_address, claim.info.address))))
         return MemberLocation(claim.info.name, record.entry.certificate, addresses, claim.relays)
 
@@ -192,6 +200,10 @@ class GossipEngine:
                     self._core.overlay.dialing.pop(address, None)
                 case ProbeResult(nonce, rtt_s) if nonce in self._pings and not self._pings[nonce].done():
                     self._pings[nonce].set_result(rtt_s)
+        publisher = self._core.publisher
+        if publisher.is_refused and publisher.clone and not self.refusal:
+            self.refusal = _create_clone_error(publisher.clone.info)
+            self.on_refusal()
         if self._view.absorb_changes():
             self._has_changes.set()
         if self._core.context.wake_at < self._timer_at:
@@ -313,3 +325,13 @@ class GossipEngine:
                 log.warning("peer table write failed", error=str(error), retry_in_s=backoff_s)
                 await asyncio.sleep(backoff_s)
                 backoff_s = min(2 * backoff_s, _MAX_WRITE_BACKOFF_S)
+
+
+def _create_clone_error(original: NodeInfo) -> IarnetError:
+    location = f" at {sanitize_text(original.address)}" if original.address else ""
+    return Conflict(
+        f"This node is disconnected from the network, because its data directory was cloned: {original.name} was "
+        f"already running{location} with the same identity.",
+        where=original.name,
+        hint=f"{CLONE_HINT} If the other machine is the copy, restart this node afterward.",
+    )

@@ -10,13 +10,15 @@ from iarnet.network.gossip.messages import Claim
 from iarnet.network.gossip.table import Record
 from iarnet.network.gossip_gate import GossipGate
 
+CLONE_HINT = "Stop the copy, delete the directory `network` in its data directory, and join it under another name."
+
 log = structlog.get_logger()
 
 
 class PeerView:
     """Derives peers from the table, logs their problems, and tracks which ones differ from what was last stored.
 
-    A running clone of this node is listed as a peer with this node's ID and without providers.
+    A clone of this node is listed as a peer with this node's ID and without providers.
     """
 
     def __init__(self, gate: GossipGate) -> None:
@@ -68,7 +70,7 @@ class PeerView:
         record = self._core.table.get(node_id)
         if record is None or not record.is_listed:
             return None
-        info = record.entry.claim.info
+        info = self._core.find_entry(record).claim.info
         if node_id == context.node_id:
             if clone is None:
                 return None
@@ -125,8 +127,8 @@ class PeerView:
 
 def _describe_clone(claim: Claim) -> str:
     return (
-        f"Two processes run with the identity of {claim.info.name}: its data directory was cloned. "
-        "Stop the copy, delete the directory `network` in its data directory, and join it under another name."
+        f"A second process started with the identity of {claim.info.name} and was refused: its data directory was "
+        f"cloned. {CLONE_HINT}"
     )
 
 

@@ -117,7 +117,8 @@ class NetworkService:
         self._credentials = self.membership.credentials
         while True:
             try:
-                await self._run_mode(self.membership.credentials)
+                if refusal := await self._run_mode(self.membership.credentials):
+                    await self._stay_disconnected(refusal)
             except Exception as error:
                 log.exception("network service failed; restarting it")
                 message = f"The network service failed and is restarting: {error!r}"
@@ -182,8 +183,8 @@ class NetworkService:
         if self._member_mode:
             await self._member_mode.engine.leave()
 
-    async def _run_mode(self, credentials: NodeCredentials | None) -> None:
-        """Run one mode until the node joins or leaves a network."""
+    async def _run_mode(self, credentials: NodeCredentials | None) -> IarnetError | None:
+        """Run one mode until the node joins or leaves a network. If it is refused as a clone, return the error."""
         known_addresses = await self._prepare_peer_table(credentials)
         mode = self._create_mode(credentials, await self.describe_node())
         try:
@@ -199,15 +200,31 @@ class NetworkService:
                 self._calls.set_client(self._member_mode.calls if self._member_mode else None)
                 self._problems.pop("mode", None)
                 while self.membership.credentials is credentials:
+                    if self._member_mode and self._member_mode.engine.refusal:
+                        return self._member_mode.engine.refusal
                     await self._refresh(mode)
                     for task in filter(asyncio.Task.done, tasks):
                         raise RuntimeError(f"the {task.get_name()} has stopped")
+                return None
         finally:
             self._mode = self._member_mode = self._published = None
             self._calls.set_client(None)
             self.advertised_address = ""
             self._problems.pop("port", None)
             self._problems.pop("tls", None)
+
+    async def _stay_disconnected(self, refusal: IarnetError) -> None:
+        """Keep the peer port closed until the node leaves the network, so that no call for the original ends here."""
+        log.warning("refused as a clone", reason=refusal.message, hint=refusal.hint)
+        self._problems["clone"] = refusal
+        with suppress(StoreUnavailable):
+            await self._store.peers.mark_unconfirmed(self._settings.node_name)
+        while self.membership.credentials is self._credentials:
+            self._needs_refresh.clear()
+            while self._waiters:
+                self._waiters.pop().set()
+            await self._needs_refresh.wait()
+        del self._problems["clone"]
 
     async def _prepare_peer_table(self, credentials: NodeCredentials | None) -> list[str]:
         """Forget the peers of another mode, and return the addresses of members that an earlier process knew."""
@@ -236,6 +253,7 @@ class NetworkService:
             self._methods,
             lambda: self.membership.allow_remote_access,
         )
+        self._member_mode.engine.on_refusal = self._needs_refresh.set
         return self._member_mode
 
     async def _start_server(
@@ -339,6 +357,8 @@ class NetworkService:
     async def _require_mode(self) -> "NetworkMode":
         if self._mode is None:
             await self._wait_for_refresh()
+        if refusal := self._problems.get("clone"):
+            raise Conflict(refusal.message, where=refusal.where, hint=refusal.hint)
         if self._mode is None:
             raise NodeUnreachable("The network service is not running.", where="network", hint="See the node's log.")
         return self._mode

@@ -62,11 +62,13 @@ class GossipCore:
 
     def take_effects(self) -> list[Effect]:
         """Return the effects of the inputs since the last call."""
+        for neighbor in list(self.overlay.links.values()) if self.publisher.is_refused else ():
+            self.overlay.close(neighbor, "the node is a clone")
         while self.overlay.closed:
             node_id, is_orderly = self.overlay.closed.pop()
-            self.detector.handle_closed_link(node_id, is_orderly=is_orderly or self.publisher.has_left)
+            self.detector.handle_closed_link(node_id, is_orderly=is_orderly or self.publisher.is_absent)
         self._publish()
-        if self._needs_links and not self.publisher.has_left:
+        if self._needs_links and not self.publisher.is_absent:
             self._needs_links = False
             self.overlay.fill()
         self._replicator.flush()
@@ -79,7 +81,7 @@ class GossipCore:
         context.wake_at = math.inf
         if context.now >= self._round_at:
             self._round_at = context.now + preset.probe_interval_s
-            if not self.publisher.has_left:
+            if not self.publisher.is_absent:
                 self._run_round()
         context.schedule(self._round_at)
         self.detector.tick()
@@ -140,6 +142,17 @@ class GossipCore:
         """Close a link whose peer misbehaved or is no longer admitted."""
         if neighbor := self.overlay.links.get(link):
             self.overlay.close(neighbor, reason, is_orderly=False)
+
+    def find_entry(self, record: Record) -> Entry:
+        """Return the entry that says where a node is and what it offers.
+
+        That is the newest one, unless a link to the process that it superseded is still open. The newest one may then
+        be a clone's, which the original is about to supersede.
+        """
+        links, previous = self.overlay.by_peer.get(record.node_id, ()), record.superseded
+        if previous and any(neighbor.incarnation == previous.claim.incarnation for neighbor in links):
+            return previous
+        return record.entry
 
     def wants_entry(self, node_id: str, version: int, digest: int) -> bool:
         """Return whether an entry is newer than the stored one, within its lifetime and within the limits."""

@@ -110,7 +110,7 @@ class Overlay:
         self.by_peer[neighbor.peer_id].remove(neighbor)
         if not self.by_peer[neighbor.peer_id]:
             del self.by_peer[neighbor.peer_id]
-            self._table.changed[neighbor.peer_id] = None
+        self._table.changed[neighbor.peer_id] = None
         if neighbor.address and neighbor.is_overflow:
             self._record_attempt(neighbor.address, _MAX_ATTEMPTS)
         elif self._context.now - neighbor.opened_at > self._context.preset.timeout_s:

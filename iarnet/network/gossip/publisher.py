@@ -6,7 +6,7 @@ from iarnet.network.gossip.messages import MAX_REPLACED, Claim, Entry
 from iarnet.network.gossip.rate_limit import TokenBucket
 
 _CLONE_INTERVALS = 10
-"""A clone is reported for this many anti-entropy intervals. One that still runs then proves itself again."""
+"""The original reports a refused clone for this many anti-entropy intervals."""
 
 
 class Publisher:
@@ -14,11 +14,12 @@ class Publisher:
 
     No version is stored on disk. A process that finds a newer entry with its own ID supersedes it and names that
     entry's incarnation in `replaced`. An earlier run cannot know this process's incarnation, so an entry that names
-    it proves a concurrent process. Once both have said so, the younger one stops publishing.
+    it proves a concurrent process. Once both have said so, the younger one is refused.
 
     Attributes:
         clone: The latest claim of another running process with this node's key.
-        is_standby: Whether this process leaves the entry to an older clone.
+        is_refused: Whether this process is the younger one. That is final: its data is an outdated copy, so it must
+            not take over when the original stops.
     """
 
     def __init__(self, context: Context, info: NodeInfo) -> None:
@@ -28,12 +29,17 @@ class Publisher:
         self.relays: tuple[str, ...] = ()
         self.has_left = False
         self.clone: Claim | None = None
-        self.is_standby = False
+        self.is_refused = False
         self.is_pending = True
         self._version = 0
         self._replaced: tuple[int, ...] = ()
         self._clone_until = 0.0
         self._budget = TokenBucket(rate=2, burst=16)
+
+    @property
+    def is_absent(self) -> bool:
+        """Whether this process neither dials nor probes."""
+        return self.has_left or self.is_refused
 
     def observe(self, claim: Claim) -> None:
         """React to an entry with this node's ID that is newer than the one in the table."""
@@ -44,12 +50,12 @@ class Publisher:
         if is_concurrent:
             self.clone = claim
             self._clone_until = self._context.now + _CLONE_INTERVALS * self._context.preset.interval_s
-        self.is_standby = is_concurrent and claim.is_cloned and claim.incarnation < self.incarnation
+        self.is_refused |= is_concurrent and claim.is_cloned and claim.incarnation < self.incarnation
         self.is_pending = True
 
     def refute(self) -> None:
-        """Answer a suspicion. A standby takes over, because the older clone may have stopped."""
-        self.is_standby, self.is_pending = False, True
+        """Answer a suspicion."""
+        self.is_pending = True
 
     def check_age(self) -> None:
         """Request a new entry if the current one is about to expire, or its clone report is out of date."""
@@ -61,12 +67,12 @@ class Publisher:
         if age_s > context.preset.entry_lifetime_s / 2:
             self.is_pending = True
         if self.clone and context.now >= self._clone_until:
-            self.clone, self.is_standby, self.is_pending = None, False, True
+            self.clone, self.is_pending = None, True
 
     def take_entry(self) -> Entry | None:
         """Sign and return a new entry if one is needed and the rate limit allows it. Leaving is never delayed."""
         context = self._context
-        if not self.is_pending or self.is_standby:
+        if not self.is_pending or self.is_refused:
             return None
         if not self._budget.take(context.now) and not self.has_left:
             context.schedule(self._budget.ready_at())

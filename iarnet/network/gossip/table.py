@@ -20,6 +20,7 @@ class Record:
         status_since: When the status last changed.
         is_listed: False once a peer has been gone for the retention time. The record remains to refuse replays.
         dialed_address: Where this node last reached the peer, which may differ from what the peer advertises.
+        superseded: The last entry of an older process, if the current entry is from a younger one.
         updates: Limits the versions that are accepted from the peer. It is above what an honest node publishes.
     """
 
@@ -31,6 +32,7 @@ class Record:
     rtt_s: float | None = None
     is_listed: bool = True
     dialed_address: str = ""
+    superseded: Entry | None = None
     updates: TokenBucket = field(default_factory=lambda: TokenBucket(rate=4, burst=32))
 
     @property
@@ -119,6 +121,10 @@ class Table:
                 record.suspicions = ()
             elif record.suspicions:
                 status = record.status
+            previous = record.entry.claim
+            if entry.claim.incarnation != previous.incarnation:
+                is_younger = entry.claim.incarnation > previous.incarnation
+                record.superseded = record.entry if is_younger and not previous.has_left else None
             record.entry, record.seen_at = entry, now
         self._toggle_hash(record)
         self.set_status(record, status, now)

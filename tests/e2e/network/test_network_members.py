@@ -191,7 +191,9 @@ def test_cloned_data_directory_is_reported(cluster: Cluster, members: Members) -
         until(lambda node=node: "clone" in find_peer(node, public)["problem"], f"{node.name} reports the clone")
     for node in (public, clone):
         until(lambda node=node: "clone" in node.cli("network", "show").out, "both copies report it")
-    assert natted.api("GET", f"/api/v1/peers/{admin.name}/health").json()["reachable"]
+    until(lambda: "is disconnected from the network" in clone.cli("network", "show").out, "the clone is refused")
+    assert not clone.host.run("ss", "--no-header", "--tcp", "--listening", f"sport = {PEER_PORT}")
+    assert natted.api("GET", f"/api/v1/peers/{public.name}/health").json()["reachable"]
     clone.down()
     until(lambda: find_peer(admin, public)["info"]["address"].startswith(public.host.ip), "the original is listed")
     members.wait_until_listed(public, "alive")

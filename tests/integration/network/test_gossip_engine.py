@@ -203,13 +203,16 @@ async def test_denied_member_loses_its_link_but_stays_known(cluster: Cluster) ->
     await until(lambda: a.sees(c, region="eu"))
 
 
-async def test_clone_is_reported_on_every_node(cluster: Cluster) -> None:
+async def test_clone_is_refused_and_reported_on_every_node(cluster: Cluster) -> None:
     a, b = await cluster.start_chain("ab")
     with capture_logs() as logs:
         clone = await cluster.start(b.credentials, a)
         await until(lambda: all("was cloned" in node.problem_of(b) for node in (a, b, clone)))
     assert sum("was cloned" in line.get("problem", "") for line in logs) >= 3
-    await until(lambda: a.sees(b, address=b.address))
+    await until(lambda: clone.engine.refusal)
+    assert b.address in str(clone.engine.refusal)
+    assert b.engine.refusal is None
+    assert {peer.info.address for peer in a.history} == {b.address}
 
 
 async def test_two_members_with_one_name_are_reported_until_one_leaves(cluster: Cluster) -> None:

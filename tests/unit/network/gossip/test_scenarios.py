@@ -218,7 +218,7 @@ def test_restart_with_an_earlier_clock_supersedes_the_departure() -> None:
     assert not host.core.publisher.clone
 
 
-def test_clone_causes_no_version_war_and_the_report_ends_with_it() -> None:
+def test_clone_causes_no_version_war_and_the_report_ends() -> None:
     world = start_network(5)
     observer, original = world.hosts[:2]
     clone = world.add_host(observer, clone_of=original)
@@ -228,24 +228,49 @@ def test_clone_causes_no_version_war_and_the_report_ends_with_it() -> None:
     assert record.entry.claim.is_cloned
     assert record.entry.claim.info == original.info
     assert original.core.publisher.clone
-    assert clone.core.publisher.clone
+    assert (original.core.publisher.is_refused, clone.core.publisher.is_refused) == (False, True)
     world.run(400)
-    assert record.entry.claim.is_cloned
     assert count_versions(world) - versions <= 6
+    assert not clone.ends
     world.stop(clone, leaves=True)
-    world.run(300)
+    world.run(5)
     assert (record.status, record.entry.claim.is_cloned, original.core.publisher.clone) == ("alive", False, None)
 
 
 @pytest.mark.parametrize("leaves", [False, True])
-def test_clone_takes_over_when_the_original_stops(leaves: bool) -> None:
+def test_clone_does_not_take_over_while_the_original_restarts(leaves: bool) -> None:
     world = start_network(5)
     original = world.hosts[1]
     clone = world.add_host(world.hosts[0], clone_of=original)
     world.start(clone)
     world.run(5)
     world.stop(original, leaves=leaves)
-    converge(world, within_s=1 if leaves else 300, hosts=[host for host in world.hosts if host is not original])
+    world.run(400)
+    assert world.hosts[0].find_status(original) == ("left" if leaves else "dead")
+    world.start(original)
+    converge(world, hosts=[host for host in world.hosts if host is not clone])
+    assert not original.core.publisher.is_refused
+
+
+@pytest.mark.parametrize("is_reachable", [True, False])
+def test_neighbors_never_locate_a_node_at_its_clone(is_reachable: bool) -> None:
+    world = start_network(3, dial_only=1)
+    original = world.hosts[1 if is_reachable else 3]
+    observers = [host for host in world.hosts if host is not original]
+    links, seen = set(original.ends), set[tuple[str, str]]()
+
+    def observe(host: Host, _: object) -> None:
+        if host in observers:
+            record = host.core.table.records[original.id]
+            seen.add((host.core.find_entry(record).claim.info.address, record.status))
+
+    world.on_change = observe
+    clone = world.add_host(*observers, clone_of=original)
+    world.start(clone)
+    world.run(20)
+    assert clone.core.publisher.is_refused
+    assert seen == {(original.address, "alive")}
+    assert links <= set(original.ends)
 
 
 def test_flood_of_versions_is_limited_at_the_first_hop() -> None:
