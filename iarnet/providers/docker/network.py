@@ -21,7 +21,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import is_task_app
 from iarnet.providers.docker.container_spec import APP_LABEL, OWNER_LABEL, PROJECT_LABEL
-from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.host_network_interfaces import find_default_route_mtu, list_ipv4_interfaces
 from iarnet.providers.docker.local_routes import LocalRoutes
 from iarnet.providers.docker.names import DockerNames, bridge_name
 from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
@@ -36,6 +36,9 @@ _RESERVED_ADDRESSES = 2
 
 _BRIDGE = re.compile(r"br-[0-9a-f]{12}")
 """The interface name of a Docker network, made of the first digits of its ID."""
+
+_MTU_OPTION = "com.docker.network.driver.mtu"
+_DEFAULT_MTU = 1500
 
 _RACE_TIMEOUT_S = 2.0
 _RACE_POLL_S = 0.05
@@ -134,7 +137,8 @@ class DockerNetworks:
         if existing := await self._inspect(name):
             return existing
         bridges, others = await self._host_subnets()
-        taken = [*others, *await self._used_subnets()]
+        networks: list[dict[str, Any]] = await self._engine.query(lambda c: c.networks())
+        taken, mtu = [*others, *_list_subnets(networks)], self._choose_mtu(networks)
         # A bridge without a network was either left by another engine or belongs to a network that is being created,
         # possibly this one. Wait for the name to appear, and skip the subnet if it doesn't.
         preferred = next(free_subnets(self._pool, name, taken, prefix), None)
@@ -145,7 +149,7 @@ class DockerNetworks:
         ):
             return existing
         for subnet in free_subnets(self._pool, name, [*taken, *bridges], prefix):
-            if created := await self._create(app, project, subnet) or await self._wait_for_creation(name):
+            if created := await self._create(app, project, subnet, mtu) or await self._wait_for_creation(name):
                 return created
         raise InsufficientCapacity(
             f"The pool {self._pool} has no free subnet for network {name}.",
@@ -207,16 +211,16 @@ class DockerNetworks:
                 return existing
         return None
 
-    async def _create(self, app: str, project: str, subnet: IPv4Network) -> _Network | None:
+    async def _create(self, app: str, project: str, subnet: IPv4Network, mtu: int) -> _Network | None:
         """Create the network, or return None if its name or subnet was taken in the meantime."""
         pool = IPAMPool(subnet=str(subnet), iprange=str(next(subnet.subnets())), gateway=str(subnet[1]))
         ipam = IPAMConfig(pool_configs=[pool])
         labels = {OWNER_LABEL: self._names.owner, APP_LABEL: app}
         labels |= {} if project == DEFAULT_PROJECT else {PROJECT_LABEL: project}
-        name = self._names.network(app, project)
+        name, options = self._names.network(app, project), {_MTU_OPTION: str(mtu)}
         try:
             created = await self._engine.call(
-                lambda c: c.create_network(name, "bridge", None, ipam, labels=labels, check_duplicate=True)
+                lambda c: c.create_network(name, "bridge", options, ipam, labels=labels, check_duplicate=True)
             )
         except (Conflict, ProviderError) as e:
             if isinstance(e, Conflict) or "overlap" in e.message.lower():
@@ -230,11 +234,11 @@ class DockerNetworks:
         bridges = [interface.network for name, interface in addresses if _BRIDGE.fullmatch(name)]
         return bridges, [interface.network for name, interface in addresses if not _BRIDGE.fullmatch(name)]
 
-    async def _used_subnets(self) -> list[IPv4Network]:
-        networks: list[dict[str, Any]] = await self._engine.query(lambda c: c.networks())
-        configs = [pool for n in networks for pool in (n["IPAM"]["Config"] or ())]
-        subnets = [ip_network(pool["Subnet"], strict=False) for pool in configs if pool.get("Subnet")]
-        return [s for s in subnets if isinstance(s, IPv4Network)]
+    def _choose_mtu(self, networks: Iterable[Mapping[str, Any]]) -> int:
+        """Return the engine's `mtu`, which it applies only to its default bridge, or this machine's if less."""
+        options = next((each["Options"] for each in networks if each["Name"] == "bridge"), None) or {}
+        mtu = int(options.get(_MTU_OPTION, 0)) or _DEFAULT_MTU
+        return min(mtu, find_default_route_mtu() or mtu) if self._engine.connection.local else mtu
 
 
 def ipam_gateway_address(pool: Mapping[str, str]) -> str:
@@ -244,6 +248,12 @@ def ipam_gateway_address(pool: Mapping[str, str]) -> str:
     until the engine's first restart.
     """
     return pool.get("Gateway") or str(ip_network(pool["Subnet"])[1])
+
+
+def _list_subnets(networks: Iterable[Mapping[str, Any]]) -> list[IPv4Network]:
+    configs = [pool for n in networks for pool in (n["IPAM"]["Config"] or ())]
+    subnets = [ip_network(pool["Subnet"], strict=False) for pool in configs if pool.get("Subnet")]
+    return [s for s in subnets if isinstance(s, IPv4Network)]
 
 
 def _to_network(id: str, pool: Mapping[str, Any]) -> _Network:
