@@ -117,6 +117,12 @@ class GossipEngine:
         self._gate.refresh_credentials()
         self._apply_effects()
 
+    def reconnect(self) -> None:
+        """Replace all links, which hang once this machine has lost its address."""
+        self._advance()
+        self._core.reconnect()
+        self._apply_effects()
+
     def list_peers(self) -> Sequence[Peer]:
         """Return all known peers. A clone of this node is among them."""
         return self._view.list_peers()

@@ -145,8 +145,8 @@ def encode_message(message: Message) -> bytes:
     match message:
         case messages.Ping(nonce, challenge):
             envelope = pb.Envelope(ping=pb.Ping(nonce=nonce, challenge=challenge))
-        case messages.Ack(nonce, signature):
-            envelope = pb.Envelope(ack=pb.Answer(nonce=nonce, signature=signature))
+        case messages.Ack(nonce, signature, time_ms):
+            envelope = pb.Envelope(ack=pb.Answer(nonce=nonce, signature=signature, time_ms=time_ms))
         case messages.Offer(stamps):
             envelope = pb.Envelope(offer=_encode_stamps(stamps))
         case messages.Update(entries, suspicions):
@@ -194,7 +194,7 @@ def _decode_envelope(envelope: pb.Envelope) -> Message | UnverifiedUpdate | None
         case "ping":
             return messages.Ping(envelope.ping.nonce, envelope.ping.challenge)
         case "ack":
-            return messages.Ack(*_decode_answer(envelope.ack))
+            return messages.Ack(*_decode_answer(envelope.ack), envelope.ack.time_ms)
         case "offer":
             return messages.Offer(_decode_stamps(envelope.offer))
         case "update":

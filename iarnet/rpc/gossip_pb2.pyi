@@ -65,12 +65,14 @@ class PingRequest(_message.Message):
     def __init__(self, nonce: _Optional[int] = ..., node_id: _Optional[str] = ...) -> None: ...
 
 class Answer(_message.Message):
-    __slots__ = ("nonce", "signature")
+    __slots__ = ("nonce", "signature", "time_ms")
     NONCE_FIELD_NUMBER: _ClassVar[int]
     SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
     nonce: int
     signature: bytes
-    def __init__(self, nonce: _Optional[int] = ..., signature: _Optional[bytes] = ...) -> None: ...
+    time_ms: int
+    def __init__(self, nonce: _Optional[int] = ..., signature: _Optional[bytes] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class Summary(_message.Message):
     __slots__ = ("root", "revocations")

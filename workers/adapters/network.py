@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from iarnet.config.sections import SocketAddress, is_loopback
+from iarnet.config.sections import SocketAddress, is_loopback, parse_address
 from iarnet.config.settings import Settings
 from iarnet.errors import Conflict, IarnetError, InvalidConfig, NodeUnreachable, PortTaken, StoreUnavailable
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses, parse_peer_address
-from iarnet.network.advertised_address import resolve_advertised_address
+from iarnet.network.advertised_address import list_lost_addresses, list_own_hosts, resolve_advertised_address
 from iarnet.network.base import NodeCredentials, PeerSink
 from iarnet.network.description import check_node_id, describe_node, get_update_gap_s
 from iarnet.network.discovery import check_static_addresses, run_discovery
@@ -104,6 +104,8 @@ class NetworkService:
         self._member_mode: MemberMode | None = None
         self._credentials: NodeCredentials | None = None
         self._port = 0
+        self._bound: SocketAddress | None = None
+        self._hosts_at_start = list_own_hosts()
         self._problems: dict[str, IarnetError] = {}
         self._published: NodeInfo | None = None
         self._published_at = 0.0
@@ -161,7 +163,7 @@ class NetworkService:
 
     def list_problems(self) -> Sequence[IarnetError]:
         """Return the errors that keep the network from working."""
-        return list(self._problems.values())
+        return [*self._problems.values(), *list_lost_addresses(self._settings, self._hosts_at_start)]
 
     async def apply_membership(self) -> None:
         """Act on a change of the membership, and return when it is in effect or the timeout has passed."""
@@ -207,7 +209,7 @@ class NetworkService:
                         raise RuntimeError(f"the {task.get_name()} has stopped")
                 return None
         finally:
-            self._mode = self._member_mode = self._published = None
+            self._mode = self._member_mode = self._published = self._bound = None
             self._calls.set_client(None)
             self.advertised_address = ""
             self._problems.pop("port", None)
@@ -268,7 +270,7 @@ class NetworkService:
         attempted = asyncio.Event()
 
         def on_bind(bound: SocketAddress | None) -> None:
-            self._note_binding(address, bound, is_member=is_member)
+            self._note_binding(address, bound)
             attempted.set()
 
         serving = run_in_background(mode.serve(self._servers, address, on_bind), "gRPC server")
@@ -277,7 +279,7 @@ class NetworkService:
         await attempted.wait()
         return [task]
 
-    def _note_binding(self, wanted: SocketAddress, bound: SocketAddress | None, *, is_member: bool) -> None:
+    def _note_binding(self, wanted: SocketAddress, bound: SocketAddress | None) -> None:
         self._needs_refresh.set()
         if bound is None:
             hint = (
@@ -288,17 +290,33 @@ class NetworkService:
             log.warning("the peer port is unavailable; this node only dials out", address=str(wanted))
             return
         self._problems.pop("port", None)
-        self._port, configured = bound.port, self._settings.network.advertise_addr
+        self._port, self._bound = bound.port, bound
+        self._update_address()
+
+    def _update_address(self) -> None:
+        """Follow the machine's address. Detecting it only asks the kernel for a route."""
+        if (bound := self._bound) is None:
+            return
+        configured, previous = self._settings.network.advertise_addr, self.advertised_address
         # Before it joins, a node listens on loopback by default, where the configured address does not lead.
-        if not is_member and is_loopback(bound.host) and configured != "none":
+        if not self._member_mode and is_loopback(bound.host) and configured != "none":
             configured = ""
-        self.advertised_address = resolve_advertised_address(configured, bound)
+        address = resolve_advertised_address(configured, bound)
+        # A machine has only loopback between two addresses.
+        if address == previous or (previous and is_loopback(parse_address(address).host)):
+            return
+        self.advertised_address = address
+        if previous:
+            log.info("the peer address has changed", address=address, previous=previous)
+            if self._member_mode and parse_address(previous).host not in list_own_hosts():
+                self._member_mode.engine.reconnect()
 
     async def _refresh(self, mode: "NetworkMode") -> None:
         """Pass the current description and addresses to the mode, then wait for a change or for the interval."""
         self._needs_refresh.clear()
         waiters, self._waiters = self._waiters, []
         try:
+            self._update_address()
             await self._publish(mode)
             mode.configure_addresses(addresses := await self._list_configured_addresses())
             self._check_tls(has_addresses=bool(addresses))

@@ -96,6 +96,12 @@ class GossipCore:
         if has_left != self.publisher.has_left:
             self.publisher.has_left, self.publisher.is_pending = has_left, True
 
+    def reconnect(self) -> None:
+        """Replace all links, which hang once this machine has lost its address."""
+        for neighbor in list(self.overlay.links.values()):
+            self.overlay.close(neighbor, "the node's address has changed", is_orderly=False)
+        self._needs_links = True
+
     def add_seeds(self, addresses: Iterable[str]) -> None:
         """Add addresses to dial."""
         self.overlay.add_seeds(addresses)
@@ -190,7 +196,7 @@ class GossipCore:
         now = self.context.now
         match message:
             case Ping(nonce, 0):
-                self.overlay.send(neighbor, Ack(nonce))
+                self.overlay.send(neighbor, Ack(nonce, time_ms=self.context.time_ms))
             case Ack():
                 self.detector.handle_ack(neighbor, message)
             case Offer(stamps):

@@ -199,6 +199,8 @@ class FailureDetector:
         neighbor.unanswered_since = None
         probe = self._probes.get(ack.nonce)
         if probe and probe.record.node_id == neighbor.peer_id:
+            if ack.time_ms and (asked_at := probe.paths.get(neighbor.peer_id)) is not None:
+                self._measure_skew(probe.record, ack.time_ms, self._context.now - asked_at)
             self._succeed(probe, neighbor, ack.signature)
 
     def handle_request(self, neighbor: Neighbor, request: PingRequest) -> None:
@@ -219,6 +221,13 @@ class FailureDetector:
         else:
             del probe.paths[neighbor.peer_id]
             self._check_paths(probe)
+
+    def _measure_skew(self, record: Record, time_ms: int, rtt_s: float) -> None:
+        """Estimate the skew as Cristian's algorithm does, and ignore a change that the delay could explain."""
+        skew_s = (time_ms - self._context.time_ms) / 1000 + rtt_s / 2
+        if record.clock_skew_s is None or abs(skew_s - record.clock_skew_s) > 0.75 + rtt_s / 2:
+            record.clock_skew_s = round(skew_s)
+            self._table.changed[record.node_id] = None
 
     def _probe_next_neighbor(self) -> None:
         links = self._overlay.links

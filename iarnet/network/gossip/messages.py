@@ -78,10 +78,11 @@ class Ping(NamedTuple):
 
 
 class Ack(NamedTuple):
-    """The answer to a `Ping`."""
+    """The answer to a `Ping`. `time_ms` is the sender's wall clock, or 0."""
 
     nonce: int
     signature: bytes = b""
+    time_ms: int = 0
 
 
 class PingRequest(NamedTuple):

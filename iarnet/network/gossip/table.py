@@ -18,6 +18,7 @@ class Record:
 
     Attributes:
         status_since: When the status last changed.
+        clock_skew_s: How far the peer's clock is ahead of this node's, or None before the first direct probe.
         is_listed: False once a peer has been gone for the retention time. The record remains to refuse replays.
         dialed_address: Where this node last reached the peer, which may differ from what the peer advertises.
         superseded: The last entry of an older process, if the current entry is from a younger one.
@@ -30,6 +31,7 @@ class Record:
     seen_at: float
     suspicions: tuple[Suspicion, ...] = ()
     rtt_s: float | None = None
+    clock_skew_s: int | None = None
     is_listed: bool = True
     dialed_address: str = ""
     superseded: Entry | None = None
@@ -122,6 +124,8 @@ class Table:
             elif record.suspicions:
                 status = record.status
             previous = record.entry.claim
+            if record.dialed_address == previous.info.address != entry.claim.info.address:
+                record.dialed_address = ""
             if entry.claim.incarnation != previous.incarnation:
                 is_younger = entry.claim.incarnation > previous.incarnation
                 record.superseded = record.entry if is_younger and not previous.has_left else None

@@ -357,7 +357,7 @@ def test_arbitrary_well_formed_messages_break_nothing() -> None:
             messages.Hello(number, is_full=True),
             messages.Goodbye(),
             messages.Ping(number, number),
-            messages.Ack(number, b"x"),
+            messages.Ack(number, b"x", number),
             messages.PingRequest(number, node_id),
             messages.PingReply(number, b"x"),
             messages.Summary(number, number),
