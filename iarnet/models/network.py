@@ -114,6 +114,7 @@ class Peer(Value):
             plaintext exchange; nothing is ever scheduled on it.
         last_seen: When this node last had evidence that the peer was running.
         rtt_s: The last measured round-trip time, or None if none was measured.
+        clock_skew_s: How many seconds its clock is ahead of this node's, or None if that was not measured.
         is_connected: Whether a link to the peer is open.
         problem: A conflict or a refusal that needs an operator, with the next step; otherwise empty.
     """
@@ -123,5 +124,6 @@ class Peer(Value):
     verified: bool = True
     last_seen: Timestamp
     rtt_s: float | None = None
+    clock_skew_s: int | None = None
     is_connected: bool = False
     problem: str = ""

@@ -9,8 +9,12 @@ from iarnet.models.network import LIVE_STATUSES, Peer
 from iarnet.network.gossip.messages import Claim
 from iarnet.network.gossip.table import Record
 from iarnet.network.gossip_gate import GossipGate
+from iarnet.network.membership.certificates import MAX_CLOCK_SKEW
 
 CLONE_HINT = "Stop the copy, delete the directory `network` in its data directory, and join it under another name."
+
+# A fifth of the limit for certificates, which leaves the time to correct a drifting clock.
+_TOLERATED_SKEW_S = 60
 
 log = structlog.get_logger()
 
@@ -80,6 +84,7 @@ class PeerView:
             status=record.status,
             last_seen=datetime.fromtimestamp(record.seen_at + context.wall_offset_s, UTC),
             rtt_s=record.rtt_s if record.status in LIVE_STATUSES else None,
+            clock_skew_s=record.clock_skew_s if record.status in LIVE_STATUSES else None,
             is_connected=node_id in self._core.overlay.by_peer,
             problem=self._problems.get(node_id, ""),
         )
@@ -122,13 +127,23 @@ class PeerView:
                     "Give one of them another `node_name` and join it again, or revoke it by its ID."
                 )
         refusal = self._gate.refusals.get(node_id) if record.status != "revoked" else None
-        return f"{refusal.message} {refusal.hint}".strip() if refusal else ""
+        if refusal:
+            return f"{refusal.message} {refusal.hint}".strip()
+        skew_s = record.clock_skew_s or 0
+        return _describe_skew(skew_s) if abs(skew_s) > _TOLERATED_SKEW_S and node_id in self._live_names else ""
 
 
 def _describe_clone(claim: Claim) -> str:
     return (
         f"A second process started with the identity of {claim.info.name} and was refused: its data directory was "
         f"cloned. {CLONE_HINT}"
+    )
+
+
+def _describe_skew(skew_s: int) -> str:
+    return (
+        f"Its clock is {abs(skew_s)} s {'ahead of' if skew_s > 0 else 'behind'} this node's. Certificates cannot be "
+        f"renewed beyond {MAX_CLOCK_SKEW.total_seconds():g} s. Synchronize both clocks, for example with NTP."
     )
 
 

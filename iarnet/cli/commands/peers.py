@@ -12,8 +12,8 @@ from iarnet.cli.session import CliSession, get_session
 from iarnet.models.quantity import format_size
 
 _WATCH_INTERVAL_S = 0.5
-_COLUMNS = ("peer", "status", "role", "address", "location", "providers", "load", "rtt")
-_MEASUREMENTS = {_COLUMNS.index(name) for name in ("load", "rtt")}
+_COLUMNS = ("peer", "status", "role", "address", "location", "version", "providers", "load", "rtt", "skew")
+_MEASUREMENTS = {_COLUMNS.index(name) for name in ("load", "rtt", "skew")}
 _PeerArgument = Annotated[str, typer.Argument(metavar="PEER", help="Name, ID or address.", show_default=False)]
 
 
@@ -23,6 +23,7 @@ def list_peers(
 ) -> None:
     """List the other nodes that this node knows.
 
+    SKEW is how far a node's clock is ahead of this one's.
     --json adds their IDs, capacity and time of last contact; with --follow, it prints one line per change.
     """
     session = get_session(ctx)
@@ -115,9 +116,11 @@ def _format_row(peer: schemas.Peer) -> list[str]:
         "unverified" if not peer["verified"] else "admin" if info["mode"] == "Master" else "member",
         info["address"] or "outbound only",
         f"{info['region']}/{info['datacenter']}",
+        info["version"],
         str(len(info["providers"]) if is_live else 0) if info["allow_remote_access"] else "private",
         f"{info['load']['cpu']:.0%}" if is_live else "",
         f"{peer['rtt_s'] * 1000:.1f} ms" if is_live and peer["rtt_s"] is not None else "",
+        f"{peer['clock_skew_s']:+} s" if is_live and peer["clock_skew_s"] is not None else "",
     )
     return [to_single_line(cell) for cell in cells]
 

@@ -125,7 +125,7 @@ async def exchange(link: Link, *messages: bytes) -> bool:
         link.send(message)
     async with asyncio.timeout(DEADLINE_S):
         while (data := await link.receive()) is not None:
-            if decode_message(data) == Ack(42):
+            if isinstance(answer := decode_message(data), Ack) and answer.nonce == 42:
                 return True
     return False
 
@@ -213,6 +213,17 @@ async def test_clone_is_refused_and_reported_on_every_node(cluster: Cluster) -> 
     assert b.address in str(clone.engine.refusal)
     assert b.engine.refusal is None
     assert {peer.info.address for peer in a.history} == {b.address}
+
+
+async def test_clock_skew_is_measured_and_reported_until_it_is_corrected(cluster: Cluster) -> None:
+    a, b = await cluster.start_chain("ab")
+    error = timedelta(seconds=-200)
+    c = await cluster.start("c", a, clock=lambda: now() + error)
+    await until(lambda: "s behind this node's" in a.problem_of(c) and "s ahead of" in c.problem_of(a))
+    await until(lambda: (a.peers[c.id].clock_skew_s, a.peers[b.id].clock_skew_s) == (-200, 0))
+    assert not a.problem_of(b)
+    error = timedelta()
+    await until(lambda: a.peers[c.id].clock_skew_s == 0 and not a.problem_of(c))
 
 
 async def test_two_members_with_one_name_are_reported_until_one_leaves(cluster: Cluster) -> None:

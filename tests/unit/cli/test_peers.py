@@ -36,12 +36,12 @@ def test_empty_list_says_what_to_do(call):
 
 def test_list_shows_status_role_and_round_trip_time(call, record):
     record(
-        build_peer("a", mode="Master", rtt_s=0.0042),
+        build_peer("a", mode="Master", rtt_s=0.0042, clock_skew_s=-3),
         build_peer("b", verified=False, status="suspect", problem="Cloned."),
     )
     result = call("network", "peers")
     first, second, problem = (" ".join(line.split()) for line in result.stdout.splitlines()[1:])
-    assert first == "a alive admin 127.0.0.1:50051 default/dc1 1 0% 4.2 ms"
+    assert first == "a alive admin 127.0.0.1:50051 default/dc1 1 0% 4.2 ms -3 s"
     assert (second.startswith("b suspect unverified"), problem) == (True, "b: Cloned.")
     assert "iarnet network join TOKEN" in result.stderr
 

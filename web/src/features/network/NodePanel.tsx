@@ -19,7 +19,7 @@ import {
 import { formatBytes, formatDateTime, formatPercent } from "@/lib/format";
 import { WorkloadList } from "../providers/WorkloadList";
 import { useT } from "./locales";
-import { formatLatency, isLive, type NetworkNode } from "./nodes";
+import { formatLatency, formatSkew, isLive, type NetworkNode } from "./nodes";
 import { RemovePeerDialog, RevokePeerDialog } from "./PeerDialogs";
 
 interface NodePanelProps {
@@ -113,6 +113,7 @@ function NodeFacts({ node, membership }: Pick<NodePanelProps, "node" | "membersh
           { label: t("node.version"), value: peer.info.version },
           { label: t("node.link"), value: t(peer.is_connected ? "map.connected" : "map.indirect") },
           { label: t("node.latency"), value: node.latency !== null && formatLatency(node.latency) },
+          { label: t("node.skew"), value: peer.clock_skew_s !== null && formatSkew(peer.clock_skew_s) },
           { label: t("node.load"), value: load && formatPercent(load.cpu) },
           { label: t("node.freeMemory"), value: load && formatBytes(load.available_memory_bytes) },
           { label: t("node.seen"), value: <RelativeTime time={peer.last_seen} /> },

@@ -1,7 +1,7 @@
 import { Badge, InlineCode, RelativeTime, StatusBadge, Table, Td, Th } from "@/components";
 import { formatAmount, sumAmount } from "../providers/summary";
 import { useT } from "./locales";
-import { formatLatency, type NetworkNode } from "./nodes";
+import { formatLatency, formatSkew, type NetworkNode } from "./nodes";
 
 const MAX_APPS = 3;
 
@@ -16,6 +16,8 @@ export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (nod
           <Th>{t("node.status")}</Th>
           <Th className="max-md:hidden">{t("node.role")}</Th>
           <Th>{t("node.latency")}</Th>
+          <Th className="max-xl:hidden">{t("node.version")}</Th>
+          <Th className="max-xl:hidden">{t("node.skew")}</Th>
           <Th className="max-lg:hidden">{t("node.capacity")}</Th>
           <Th className="max-md:hidden">{t("node.apps")}</Th>
           <Th className="max-lg:hidden">{t("node.seen")}</Th>
@@ -50,6 +52,8 @@ export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (nod
               </Td>
               <Td className="whitespace-nowrap max-md:hidden">{t(`roles.${node.role}`)}</Td>
               <Td className="whitespace-nowrap">{formatLatency(node.latency)}</Td>
+              <Td className="max-w-40 wrap-anywhere max-xl:hidden">{node.peer?.info.version || "—"}</Td>
+              <Td className="whitespace-nowrap max-xl:hidden">{formatSkew(node.peer?.clock_skew_s)}</Td>
               <Td className="whitespace-nowrap max-lg:hidden">{describeCapacity(node)}</Td>
               <Td className="max-md:hidden">
                 {apps.slice(0, MAX_APPS).join(", ") || "—"}

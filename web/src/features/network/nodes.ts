@@ -77,6 +77,11 @@ export function formatLatency(seconds: number | null): string {
   return seconds === null ? "—" : `${formatNumber(seconds * 1000, seconds < 0.01 ? 1 : 0)} ms`;
 }
 
+/** Format how many seconds a peer's clock is ahead. */
+export function formatSkew(seconds: number | null | undefined): string {
+  return typeof seconds === "number" ? `${seconds > 0 ? "+" : ""}${formatNumber(seconds, 0)} s` : "—";
+}
+
 /** Return CLI arguments for a peer's ID or an address, which must not be read as an option. */
 export function toOperand(text: string): string[] {
   return text.startsWith("-") ? ["--", text] : [text];

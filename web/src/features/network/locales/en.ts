@@ -105,6 +105,7 @@ export const en = {
     seen: "Last seen",
     region: "Region",
     version: "Version",
+    skew: "Clock skew",
     link: "Link",
     load: "CPU load",
     freeMemory: "Available memory",

@@ -100,6 +100,7 @@ export const zh: Translation<typeof en> = {
     seen: "最后在线",
     region: "区域",
     version: "版本",
+    skew: "时钟偏差",
     link: "链路",
     load: "CPU 负载",
     freeMemory: "可用内存",
