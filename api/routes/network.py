@@ -9,7 +9,8 @@ from pydantic import Field
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
-from iarnet.errors import Conflict, NodeUnreachable, NotFound, StoreUnavailable
+from api.views.departure import LeavePlan, load_leave_plan
+from iarnet.errors import ConfirmationRequired, Conflict, NodeUnreachable, NotFound, StoreUnavailable
 from iarnet.models.base import STRICT_NUMBER, StrictBoolean, Value
 from iarnet.models.membership import (
     AccessListName,
@@ -40,9 +41,10 @@ class JoinBody(Value):
 
 
 class LeaveBody(Value):
-    """`force` confirms leaving although no other admin node is running."""
+    """`force` confirms leaving although no other admin node is running, and `strand_work` despite the leave plan."""
 
     force: StrictBoolean = Field(default=False, examples=[False])
+    strand_work: StrictBoolean = False
 
 
 class JoinTokenBody(Value):
@@ -155,6 +157,18 @@ async def join_network(body: JoinBody, membership: MembershipDep, principal: Pri
     return membership.describe()
 
 
+@router.get(
+    "/leave-plan",
+    operation_id="planLeave",
+    summary="List the work that leaving would strand",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def get_leave_plan(membership: MembershipDep, context: ContextDep) -> LeavePlan:
+    """Return the instances and volumes that this node holds for other members, and those that they hold for it."""
+    return await load_leave_plan(context, membership.name)
+
+
 @router.post(
     "/leave",
     operation_id="leaveNetwork",
@@ -162,8 +176,22 @@ async def join_network(body: JoinBody, membership: MembershipDep, principal: Pri
     responses=error_responses(Conflict, StoreUnavailable),
     dependencies=_MANAGE,
 )
-async def leave_network(body: LeaveBody, membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
-    """Tell the other members, and delete the certificate and the CA's key. The node keeps its ID."""
+async def leave_network(
+    body: LeaveBody, membership: MembershipDep, context: ContextDep, principal: PrincipalDep
+) -> MembershipStatus:
+    """Tell the other members, and delete the certificate and the CA's key. The node keeps its ID.
+
+    Without `strand_work`, it fails with `ConfirmationRequired` unless the leave plan is empty.
+    """
+    if membership.credentials and not body.strand_work:
+        plan = await load_leave_plan(context, membership.name)
+        if work := (*plan.held, *plan.on_peers):
+            hints = " ".join(dict.fromkeys(each.hint for each in work))
+            raise ConfirmationRequired(
+                " ".join(each.message for each in work),
+                where=membership.name,
+                hint=f"{hints} To leave it unmanaged instead, set `strand_work`.",
+            )
     await membership.leave(force=body.force, actor=principal.name)
     return membership.describe()
 

@@ -126,6 +126,7 @@ class ProviderInfo(Value):
         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
         is_cordoned_by_owner: For a peer's provider, whether its owner has cordoned it.
+        is_revoked: For a peer's provider, whether that peer was revoked. The provider is then unreachable for good.
         supported_models: The AI models that its node can serve, from `agent.supported_models`.
     """
 
@@ -147,6 +148,7 @@ class ProviderInfo(Value):
     peer_limit: Resources | None = None
     peer_device_limits: dict[str, int] = {}
     is_cordoned_by_owner: bool = False
+    is_revoked: bool = False
     supported_models: tuple[str, ...] = ()
     architecture: str = "amd64"
     labels: dict[str, str] = {}

@@ -11,7 +11,7 @@ from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.command_groups import Command, Group
 from iarnet.cli.commands.ca_rotation import describe_recovery_key, rotate_authority
 from iarnet.cli.commands.secrets import read_secret_value
-from iarnet.cli.output import colorize_status
+from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict, InvalidInput
@@ -115,12 +115,19 @@ def leave_network(
 ) -> None:
     """Leave the network.
 
-    The node keeps its ID and its applications. It needs a token to join again.
+    The node keeps its ID and its applications. It needs a token to join again. The command first lists the instances
+    and volumes that this node holds for other members, and those that they hold for it.
     """
     session = get_session(ctx)
-    confirm_action(session, "Leave the network? Joining again needs a token.", yes=yes)
-    status = session.client.post("network", "leave", body={"force": force}, within_s=_RENEWAL_TIMEOUT_S)
-    session.output.print_result(status, f"{status['name']} left the network.")
+    plan = session.client.get("network", "leave-plan")
+    work = [*plan["held"], *plan["on_peers"]]
+    for each in work:
+        session.output.print_note(to_single_line(f"warning: {each['message']} {each['hint']}"), style="yellow")
+    consequence = "Nothing manages this work afterward. " if work else ""
+    confirm_action(session, f"Leave the network? {consequence}Joining again needs a token.", yes=yes)
+    body = {"force": force, "strand_work": bool(work)}
+    status = session.client.post("network", "leave", body=body, within_s=_RENEWAL_TIMEOUT_S)
+    session.output.print_result(status | {"stranded": work}, f"{status['name']} left the network.")
 
 
 def show_status(ctx: typer.Context) -> None:

@@ -1,6 +1,7 @@
+import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { api } from "@/api/client";
-import { Checkbox, ConfirmDialog, Field, Input, toast } from "@/components";
+import { api, unwrap } from "@/api/client";
+import { Alert, Checkbox, ConfirmDialog, Field, InlineCode, Input, toast } from "@/components";
 import { useT } from "./locales";
 import { changeNetwork } from "./queries";
 import type { NewRecoveryKey } from "./RotationDialogs";
@@ -62,8 +63,14 @@ export function JoinNetworkDialog({ onClose }: { onClose: () => void }) {
 export function LeaveNetworkDialog({ isAdmin, onClose }: { isAdmin: boolean; onClose: () => void }) {
   const t = useT();
   const [force, setForce] = useState(false);
+  const plan = useQuery({
+    queryKey: ["leave-plan"],
+    queryFn: () => unwrap(api.GET("/api/v1/network/leave-plan")),
+    gcTime: 0,
+  });
+  const work = plan.data ? [...plan.data.held, ...plan.data.on_peers] : [];
   async function leave() {
-    await changeNetwork(api.POST("/api/v1/network/leave", { body: { force } }));
+    await changeNetwork(api.POST("/api/v1/network/leave", { body: { force, strand_work: work.length > 0 } }));
     toast.success(t("leave.done"));
   }
   return (
@@ -75,8 +82,18 @@ export function LeaveNetworkDialog({ isAdmin, onClose }: { isAdmin: boolean; onC
       description={t("leave.description")}
       confirmLabel={t("leave.action")}
       cli={["network", "leave", force && "--force"]}
+      disabled={plan.isPending}
       onConfirm={leave}
     >
+      {work.length > 0 && (
+        <Alert tone="warning" title={t("leave.stranded")}>
+          {work.map(({ message, hint }) => (
+            <p key={message}>
+              {message} <InlineCode text={hint} />
+            </p>
+          ))}
+        </Alert>
+      )}
       {isAdmin && <Checkbox label={t("leave.force")} checked={force} onCheckedChange={setForce} />}
     </ConfirmDialog>
   );

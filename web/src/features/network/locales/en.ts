@@ -69,6 +69,7 @@ export const en = {
     description:
       "This node keeps its ID and its applications, but loses its connections to the other members. It needs a new token to join again.",
     force: "Leave even if no other admin node is running",
+    stranded: "Nothing manages this work after the node has left",
     done: "Left the network",
   },
   add: {

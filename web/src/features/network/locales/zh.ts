@@ -65,6 +65,7 @@ export const zh: Translation<typeof en> = {
     action: "退出网络",
     description: "本节点会保留 ID 和应用，但会断开与其他成员的连接。再次加入需要新的令牌。",
     force: "即使没有其他管理节点在运行也退出",
+    stranded: "本节点退出后，以下工作负载将无人管理",
     done: "已退出网络",
   },
   add: {
