@@ -195,21 +195,20 @@ async def load_records_of_apps(store: Store, apps: Sequence[App]) -> list[AppRec
         return []
     providers = await store.providers.list_states()
     hosts = map_provider_hosts(providers)
-    active = {state.info.id for state in providers if state.status == "active"}
     infos, lost = {state.info.id: state.info for state in providers}, select_lost_providers(providers)
     found = await store.app_details.load(apps, LOCAL_PROVIDER_ID)
-    return [replace(_build_records(details, hosts, active, lost), providers=infos) for details in found]
+    return [replace(_build_records(details, hosts, providers, lost), providers=infos) for details in found]
 
 
 def _build_records(
-    details: AppDetails, hosts: dict[str, str], active_providers: set[str], lost_providers: frozenset[str]
+    details: AppDetails, hosts: dict[str, str], providers: Sequence[ProviderState], lost_providers: frozenset[str]
 ) -> AppRecords:
     app, revision = details.app, details.revision
     instances = [mark_unknown(i, lost_providers) for i in details.instances if i.state != "removed"]
     is_stranded = app.status == "running" and any(i.state == "unknown" for i in instances)
     waiting = []
     if (app.status == "degraded" or is_stranded) and app.revision and revision:
-        waiting = select_waiting_components(revision, details.instances, details.volumes, active_providers)
+        waiting = select_waiting_components(revision, details.instances, details.volumes, providers)
     return AppRecords(
         app=app,
         revision=revision,

@@ -92,6 +92,7 @@ class ProviderMonitor:
         self._batches: deque[ProviderEventBatch] = deque(maxlen=_MAX_BUFFERED_BATCHES)
         self._batch_added = asyncio.Condition()
         self._status: ProviderStatus | None = None
+        self._unreachable_health: ProviderHealth | None = None
         self._capacity = Capacity(total=Resources(), used=Resources(), available=Resources())
         self._managed_usage = Resources()
         self._measure_at = 0.0
@@ -147,8 +148,10 @@ class ProviderMonitor:
 
     async def report_unreachable(self, health: ProviderHealth) -> None:
         """Store and publish that the provider is unreachable, without waiting for the grace period."""
-        if self._status != "unreachable":
+        if self._status != "unreachable" or health != self._unreachable_health:
             await self._save_state("unreachable", health)
+            self._unreachable_health = health
+        if self._status != "unreachable":
             self._status = "unreachable"
             await self._publish(status="unreachable")
 

@@ -4,6 +4,7 @@ from collections.abc import Collection
 
 from iarnet.models.app import Revision
 from iarnet.models.instance import Instance
+from iarnet.models.provider import ProviderState
 from iarnet.models.volume import VolumeRecord
 from iarnet.planning.failover import Takeover, WaitingComponent, find_waiting_components
 from iarnet.store.base import Store
@@ -14,13 +15,14 @@ _RECENT_CHANGES = 10
 async def load_waiting_components(store: Store, app: str, revision_number: int) -> list[WaitingComponent]:
     """Return the components of a revision that have instances and wait for a provider, according to the store."""
     instances = await store.instances.list(app=app)
-    active = {state.info.id for state in await store.providers.list_states() if state.status == "active"}
+    states = await store.providers.list_states()
+    active = {state.info.id for state in states if state.status == "active"}
     existing = {i.component for i in instances if i.state not in ("lost", "removed")}
     is_stranded = any(i.provider_id not in active or i.component not in existing for i in instances)
     if not is_stranded or (revision := await store.revisions.get(app, revision_number)) is None:
         return []
     volumes = await store.volumes.list(app)
-    waiting = select_waiting_components(revision, instances, volumes, active)
+    waiting = select_waiting_components(revision, instances, volumes, states)
     takeover = await load_takeover(store, app, existing | {each.component for each in waiting})
     return [*waiting, *(takeover.find_waiting(revision, instances, volumes) if takeover else ())]
 
@@ -41,9 +43,11 @@ async def load_takeover(store: Store, app: str, existing: Collection[str]) -> Ta
 
 
 def select_waiting_components(
-    revision: Revision, instances: list[Instance], volumes: list[VolumeRecord], active_providers: set[str]
+    revision: Revision, instances: list[Instance], volumes: list[VolumeRecord], states: Collection[ProviderState]
 ) -> list[WaitingComponent]:
     """Return the components of a revision that have instances and wait for a provider."""
-    stranded = {instance.component for instance in instances if instance.provider_id not in active_providers}
-    waiting = find_waiting_components(revision, instances, volumes, active_providers)
+    active = {state.info.id for state in states if state.status == "active"}
+    revoked = {state.info.id for state in states if state.info.is_revoked}
+    stranded = {instance.component for instance in instances if instance.provider_id not in active}
+    waiting = find_waiting_components(revision, instances, volumes, active, revoked=revoked)
     return [each for each in waiting if each.component in stranded]

@@ -4,7 +4,7 @@ Containers outlive the node that started them, so silence never proves that an i
 """
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from iarnet.errors import Conflict, StopUnconfirmed, VolumeUnavailable
 from iarnet.models.app import Revision
@@ -19,6 +19,7 @@ class WaitingComponent:
     """A component that waits for a provider: for its `volume` or, without one, for its `instance` to stop.
 
     With `node`, it is missing from the provider instead, and waits until that node shows whether it runs there.
+    With `is_revoked`, the provider will not return.
     """
 
     app: str
@@ -27,6 +28,7 @@ class WaitingComponent:
     volume: str = ""
     instance: str = ""
     node: str = ""
+    is_revoked: bool = False
 
     @property
     def description(self) -> str:
@@ -37,6 +39,8 @@ class WaitingComponent:
                 f"started it; to risk a second instance, run `{self._force_command}`"
             )
         subject = f"has its volume {self.volume}" if self.volume else f"may still run {self.instance}"
+        if self.is_revoked:
+            return f"{self.component} waits, because revoked provider {self.provider_id} {subject}. {self._remedy}"
         return (
             f"{self.component} waits for unreachable provider {self.provider_id}, which {subject}; to replace it "
             f"{'without its data' if self.volume else 'anyway'}, run `{self._force_command}`"
@@ -45,6 +49,16 @@ class WaitingComponent:
     @property
     def _force_command(self) -> str:
         return f"iarnet deploy {self.app} --no-fetch --force"
+
+    @property
+    def _remedy(self) -> str:
+        if not self.volume:
+            return f"Once that machine is off or wiped, run `{self._force_command}`."
+        return (
+            f"To abandon the data in {self.volume} and start with an empty volume, run `{self._force_command}`. If "
+            f"`iarnet backups ls {self.app}` lists a backup, then run `iarnet backups restore ID --component "
+            f"{self.component}`."
+        )
 
     def to_error(self) -> Conflict:
         """Return the error for a change that cannot proceed without the component."""
@@ -57,6 +71,11 @@ class WaitingComponent:
                 hint=f"Restore {self.node}. If it is gone for good, with any data that was moved there, run "
                 f"`iarnet network revoke {self.node}` and `iarnet retry {self.app}`.",
             )
+        if self.is_revoked:
+            kind = VolumeUnavailable if self.volume else StopUnconfirmed
+            subject = f"The data of {self.component} (volume {self.volume})" if self.volume else self.instance
+            message = f"{subject} is on provider {self.provider_id}, whose node was revoked."
+            return kind(message, where=self.provider_id, component=self.component, hint=self._remedy)
         if self.volume:
             return VolumeUnavailable(
                 f"The data of {self.component} (volume {self.volume}) is on provider {self.provider_id}, which is "
@@ -81,11 +100,12 @@ def find_waiting_components(
     volumes: Sequence[VolumeRecord],
     usable: Collection[str],
     previous: Revision | None = None,
+    revoked: Collection[str] = (),
 ) -> list[WaitingComponent]:
     """Return the components of `revision` that must not start anywhere while only `usable` providers respond.
 
     An instance that has a successor no longer counts, because only a forced change can have created that. The
-    exception is a component that is not yet a singleton in `previous`.
+    exception is a component that is not yet a singleton in `previous`. `revoked` providers will not return.
     """
     waiting: list[WaitingComponent] = []
     for component in (c for c in revision.components if c.replicas):
@@ -107,7 +127,7 @@ def find_waiting_components(
             waiting.append(
                 WaitingComponent(revision.app, component.name, instance.provider_id, instance=instance.name)
             )
-    return waiting
+    return [replace(each, is_revoked=each.provider_id in revoked) for each in waiting]
 
 
 @dataclass(frozen=True)

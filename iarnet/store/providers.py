@@ -17,6 +17,7 @@ from iarnet.store.groups import add_groups
 from iarnet.store.ledger import sum_leases
 from iarnet.store.metering import apply_prices, has_outdated_prices
 from iarnet.store.pools import read_pools
+from iarnet.store.provider_retirement import retire_provider
 from iarnet.store.statements import (
     delete_rows,
     insert_if_absent,
@@ -94,6 +95,11 @@ class SqlProviderRepository:
                 delete_rows(connection, table, provider_id=provider_id)
 
         await self._database.write(work)
+
+    async def retire(self, provider_id: str, retired: ProviderState) -> bool:
+        """Rename and delete the provider's rows in one transaction."""
+        now = self._clock()
+        return await self._database.write_serializable(lambda c: retire_provider(c, provider_id, retired, now))
 
     async def set_cordoned(self, provider_id: str, *, is_cordoned: bool) -> None:
         """Insert or delete the cordon's row."""

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
 
@@ -16,10 +16,11 @@ from iarnet.models.network import LIVE_STATUSES, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.sharing import join_remote_id
 from iarnet.monitoring.registry import ProviderMonitorRegistry
-from iarnet.providers.peer.candidates import describe_adopted_provider, describe_peer_providers
+from iarnet.providers.peer.candidates import derive_retired_id, describe_adopted_provider, describe_peer_providers
 from iarnet.runtime.controllers import IDLE_S, Controller
 from workers.adapters.gateways import create_peer_gateway
 from workers.adapters.local import LocalAdapters
+from workers.adapters.revoked_providers import RevokedProviders, describe_revocation
 from workers.process.node_mode import get_local_provider_id
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
 
@@ -72,6 +73,7 @@ class PeerProviderSupervisor:
         self._client = client
         self._monitors = monitors
         self._controls = controls
+        self._revoked = RevokedProviders(local.store, client, local.clock)
         self._infos: dict[str, ProviderInfo] = {}
         self._attachments: dict[str, _Attachment] = {}
         self._detaching: dict[str, asyncio.Task[None]] = {}
@@ -111,13 +113,18 @@ class PeerProviderSupervisor:
     async def refresh(self) -> None:
         """Bring the states and the attached providers up to date with the peer table and the trust list."""
         async with self._lock:
-            peers = [peer for peer in await self._store.peers.list_peers(self._node) if peer.verified]
+            # Gossip does not report a revocation of a peer that it has not heard of since a restart.
+            peers = [
+                peer.model_copy(update={"status": "revoked"}) if self._network.is_revoked(peer.info.id) else peer
+                for peer in await self._store.peers.list_peers(self._node)
+                if peer.verified
+            ]
             service = self._network.service
             if service is None or not (peers or self._infos or self._list_adopted_origins()):
                 return
             stored = {state.info.id: state for state in await self._store.providers.list_states()}
             registered = [each.id for each in await self._store.providers.list_registrations()]
-            known = [self._infos.get(id, state.info) for id, state in stored.items()]
+            known = [self._mark_revoked(self._infos.get(id, state.info)) for id, state in stored.items()]
             states = describe_peer_providers(
                 peers,
                 known,
@@ -138,6 +145,7 @@ class PeerProviderSupervisor:
             lost = {id for id, s in stored.items() if s.info.adopted_origin_id and s.status == "unreachable"}
             await self._update_attachments(peers, {state.info.id: state.info for state in states}, lost)
             await self._save_states(states, stored)
+            await self._retire_revoked(stored)
 
     async def attach_adopted(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
         """Attach the providers that adopted applications have records on, and an origin's scopes on one member."""
@@ -158,6 +166,23 @@ class PeerProviderSupervisor:
         )
         is_own = node_id == self._network.get_node_id()
         return is_own or is_inherited or self._network.is_trusted_with_secrets(node_id, name)
+
+    def _mark_revoked(self, info: ProviderInfo) -> ProviderInfo:
+        is_revoked = info.node_id not in ("", self._network.get_node_id()) and self._network.is_revoked(info.node_id)
+        return info if info.is_revoked == is_revoked else info.model_copy(update={"is_revoked": is_revoked})
+
+    async def _retire_revoked(self, stored: Mapping[str, ProviderState]) -> None:
+        """Move the records of revoked peers' providers to their final IDs. The former ones then become idle."""
+        for id, info in [(id, each.provider.info) for id, each in self._attachments.items() if id in stored]:
+            if not info.is_revoked:
+                continue
+            if (retired := await self._revoked.retire(info, stored[id])) and retired.id not in self._attachments:
+                self._infos[retired.id] = retired
+                self._attach(retired.id)
+            if derive_retired_id(info) == id:
+                active = [state.info for state in stored.values() if state.status == "active"]
+                with suppress(RPCError):  # the next refresh repeats it
+                    await self._revoked.settle(info, [each for each in active if not each.is_revoked])
 
     def _describe_adopted(
         self, states: Sequence[ProviderState], peers: Sequence[Peer], known: Sequence[ProviderInfo]
@@ -199,7 +224,7 @@ class PeerProviderSupervisor:
             measured = provider.info.model_dump(include={"architecture"}) | {
                 "capabilities": provider.info.capabilities
             }
-            provider.info = advertised.get(id, provider.info).model_copy(
+            provider.info = self._mark_revoked(advertised.get(id, provider.info)).model_copy(
                 update=measured | {"trusted_with_secrets": is_trusted}
             )
             is_yielded = provider.info.adopted_origin_id not in ("", *self._list_adopted_origins())
@@ -216,8 +241,10 @@ class PeerProviderSupervisor:
             # A node that stops on purpose may be restarting, so the monitor's grace period applies.
             provider.connection.set_problem(f"Node {peer.info.name} has stopped.")
             return
-        provider.connection.set_problem(problem)
         health = ProviderHealth(reachable=False, problem=problem, hint="See `iarnet network peers ls`.")
+        if provider.info.is_revoked:
+            health = describe_revocation(provider.info)
+        provider.connection.set_problem(health.problem)
         await self._monitors.report_unreachable(provider.info.id, health)
 
     async def _save_states(self, states: Sequence[ProviderState], stored: Mapping[str, ProviderState]) -> None:

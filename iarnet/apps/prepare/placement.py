@@ -97,7 +97,10 @@ class RevisionPlacer:
         """
         snapshot, revision, self._pins = self._snapshot, self._revision, pins or {}
         names = {c.name for c in revision.components if scope is None or c.name in scope}
-        found = find_waiting_components(revision, snapshot.actual, snapshot.volumes, self._usable, snapshot.previous)
+        revoked = {id for id, state in snapshot.states.items() if state.info.is_revoked}
+        found = find_waiting_components(
+            revision, snapshot.actual, snapshot.volumes, self._usable, snapshot.previous, revoked
+        )
         if snapshot.takeover:
             unlocated = snapshot.takeover.find_waiting(revision, snapshot.actual, snapshot.volumes)
             found += [each for each in unlocated if all(each.component != other.component for other in found)]

@@ -255,7 +255,7 @@ def _row(document: schemas.ProviderState) -> tuple[object, ...]:
         "unknown" if "memory_bytes" in state.capacity.unknown else format_size(free.memory_bytes),
         f"{format_milli_units(reserved.cpu_millis)} cores, {format_size(reserved.memory_bytes)}",
     )
-    status = colorize_status(state.status)
+    status = colorize_status("revoked" if info.is_revoked else state.status)
     if state.is_cordoned:
         status = status + ", " + colorize_status("cordoned")
     return (info.id, info.type, status, host, *capacity, state.health.problem)

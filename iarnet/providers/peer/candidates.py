@@ -29,7 +29,7 @@ def describe_peer_providers(
     """Return a state for each provider that a live member advertises.
 
     A provider's ID is the peer's name for its local engine, and `{name}-{its ID}` otherwise. A hash is appended if
-    that is taken or two peers have the name.
+    that is taken or two peers have the name. While a revoked peer's provider still has the ID, its successor waits.
 
     Args:
         peers: The peer table.
@@ -45,12 +45,15 @@ def describe_peer_providers(
     taken = {*reserved_ids, *(info.id for info in known)}
     # A node that shares this node's store has written its providers there itself.
     shared = {(info.home, info.id) for info in known if info.home != home}
+    inherited = {info.id for info in known if info.is_revoked}
     states: list[ProviderState] = []
     for peer in members:
         for provider in {each.id: each for each in peer.info.providers}.values():
             if not _PROVIDER_ID.fullmatch(provider.id) or (peer.info.name, provider.id) in shared:
                 continue
             id = ids.get((peer.info.id, provider.id))
+            if not id and derive_plain_id(peer.info.name, provider.id) in inherited:
+                continue
             id = id or _derive_id(peer, provider, taken, is_ambiguous=name_counts[peer.info.name] > 1)
             if id:
                 taken.add(id)
@@ -97,6 +100,12 @@ def derive_plain_id(node_name: str, provider_id: str) -> str:
     """Return the ID that a member's provider has on other nodes unless it is taken."""
     name = re.sub(r"[^a-z0-9]+", "-", node_name.lower()).strip("-") or "peer"
     return name if provider_id == LOCAL_PROVIDER_ID else f"{name}-{provider_id}"
+
+
+def derive_retired_id(info: ProviderInfo) -> str:
+    """Return the ID under which a revoked peer's provider is kept. It has a hash, which frees the plain ID."""
+    plain = derive_plain_id(info.node_name, info.remote_id)
+    return _append_hash(plain, f"{info.node_id}/{info.remote_id}") if info.id == plain else info.id
 
 
 def _append_hash(plain: str, key: str) -> str:

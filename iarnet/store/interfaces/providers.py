@@ -27,6 +27,13 @@ class ProviderRepository(Protocol):
         """Delete a provider's registration and state. Unknown IDs are ignored."""
         ...
 
+    async def retire(self, provider_id: str, retired: ProviderState) -> bool:
+        """Give the records of a provider's instances and volumes to `retired`, which may have another ID.
+
+        Its reservations, ports, services and endpoints are deleted. Returns False and changes nothing while one of
+        its applications is being changed, backed up or restored, because such a run may still use the old ID.
+        """
+
     async def set_cordoned(self, provider_id: str, *, is_cordoned: bool) -> None:
         """Add or remove a provider's cordon. It outlives the provider's state, but not its registration."""
 

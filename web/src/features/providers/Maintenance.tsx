@@ -12,7 +12,9 @@ import { providerStatesQuery, reloadProviders, selectProvider } from "./queries"
 
 /** Show a badge if a provider takes no new work. */
 export function CordonBadge({ id }: { id: string }) {
-  return useProviderState(id)?.is_cordoned ? <StatusBadge status="cordoned" /> : null;
+  const state = useProviderState(id);
+  if (state?.info.is_revoked) return <StatusBadge status="revoked" />;
+  return state?.is_cordoned ? <StatusBadge status="cordoned" /> : null;
 }
 
 /** Show the buttons that cordon, uncordon and drain a provider. */
