@@ -1648,6 +1648,7 @@ class KeyRotationBody(TypedDict):
 @final
 class LeaveBody(TypedDict):
     force: NotRequired[bool]
+    strand_work: NotRequired[bool]
 
 
 @final
@@ -3345,6 +3346,15 @@ class StoredStream(TypedDict):
 
 
 @final
+class StrandedWork(TypedDict):
+    app: str
+    instances: list[str]
+    volumes: list[str]
+    message: str
+    hint: str
+
+
+@final
 class TaskError(TypedDict):
     code: str
     message: str
@@ -4770,6 +4780,12 @@ class LatestDrain(TypedDict):
 
 
 @final
+class LeavePlan(TypedDict):
+    held: list[StrandedWork]
+    on_peers: list[StrandedWork]
+
+
+@final
 class MachineCapacity(TypedDict):
     allocatable: Resources
     requested: NotRequired[dict[str, Resources]]
@@ -4904,6 +4920,7 @@ class Peer(TypedDict):
     verified: NotRequired[bool]
     last_seen: str
     rtt_s: NotRequired[float | None]
+    clock_skew_s: NotRequired[int | None]
     is_connected: NotRequired[bool]
     problem: NotRequired[str]
 
@@ -5013,6 +5030,7 @@ class ProviderInfo(TypedDict):
     peer_limit: NotRequired[Resources | None]
     peer_device_limits: NotRequired[dict[str, int]]
     is_cordoned_by_owner: NotRequired[bool]
+    is_revoked: NotRequired[bool]
     supported_models: NotRequired[list[str]]
     architecture: NotRequired[str]
     labels: NotRequired[dict[str, str]]

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.support.node.busybox import application, component, server, worker
 from tests.support.node.cluster import (
     PEER_PORT,
@@ -17,6 +18,7 @@ from tests.support.node.cluster import (
     wait_for_convergence,
 )
 from tests.support.node.harness import until
+from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -51,7 +53,7 @@ def test_new_address_is_advertised_and_a_lost_setting_is_reported(cluster: Clust
 
 
 def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path: Path, docker_url: str) -> None:
-    m1, m2, successor = (cluster.add_node_with_engine() for _ in range(3))
+    m1, m2, successor = (cluster.add_node_with_engine(images=(IMAGE, HELPER_IMAGE)) for _ in range(3))
     m1.name, m2.name, successor.name = "m1", "m2", "m2"
     m2.host.run("ip", "route", "add", "default", "dev", "eth0", "mtu", "1200")
     start_network(m1, m2)
@@ -71,8 +73,8 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     backup = m1.ok("--json", "backups", "create", "shop").json["id"]
 
     held, own = (node.cli("network", "leave") for node in (m2, m1))
-    assert "This node holds shop for m1: instance shop-api-" in held.err
-    assert "m2 holds shop for this node: instance shop-api-" in own.err
+    assert "This node holds shop for m1: instance iarnet-shop-api-" in held.err
+    assert "m2 holds shop for this node: instance iarnet-shop-api-" in own.err
     for node, result in ((m2, held), (m1, own)):
         assert "data. To move it, run `iarnet providers drain m2`" in " ".join(result.err.split())
         assert node.api("POST", "/api/v1/network/leave", {"force": True}).json()["code"] == "ConfirmationRequired"
@@ -99,7 +101,7 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     assert f"only waits, because revoked provider {retired} may still run" in status
     assert "run `iarnet deploy shop --no-fetch --force`" in status
     m1.cli("deploy", "shop", "--no-fetch")
-    assert [name.split("-")[1] for name in successor.list_containers("shop", stopped=True)] == ["api"]
+    assert [name.split("-")[2] for name in successor.list_containers("shop", stopped=True)] == ["api"]
 
     m1.ok("deploy", "shop", "--no-fetch", "--force")
     assert fetch(m1, "store") == "empty"

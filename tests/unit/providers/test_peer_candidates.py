@@ -7,7 +7,7 @@ from typing import Any
 from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.resources import Resources
-from iarnet.providers.peer.candidates import describe_peer_providers
+from iarnet.providers.peer.candidates import derive_retired_id, describe_peer_providers
 from iarnet.scheduling.placement.capacity import free_resources
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -44,6 +44,14 @@ def test_id_stays_when_another_peer_takes_the_name() -> None:
     first, second = create_peer("twin", id="1"), create_peer("twin", id="2")
     known = [state.info for state in describe(first)]
     assert [id == "twin" for id in list_ids(second, first, known=known)] == [False, True]
+
+
+def test_successor_waits_for_the_id_of_a_revoked_peer() -> None:
+    (old,) = (state.info.model_copy(update={"is_revoked": True}) for state in describe(create_peer("m2", id="1")))
+    retired, successor = old.model_copy(update={"id": derive_retired_id(old)}), create_peer("m2", id="2")
+    assert list_ids(successor, known=[old, retired]) == []
+    assert list_ids(successor, known=[retired]) == ["m2"]
+    assert derive_retired_id(retired) == retired.id
 
 
 def test_only_live_members_with_valid_provider_ids_are_candidates() -> None:

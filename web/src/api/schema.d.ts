@@ -5926,6 +5926,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/network/leave-plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the work that leaving would strand
+         * @description Return the instances and volumes that this node holds for other members, and those that they hold for it.
+         */
+        get: operations["planLeave"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/network/leave": {
         parameters: {
             query?: never;
@@ -5938,6 +5958,8 @@ export interface paths {
         /**
          * Leave the network
          * @description Tell the other members, and delete the certificate and the CA's key. The node keeps its ID.
+         *
+         *     Without `strand_work`, it fails with `ConfirmationRequired` unless the leave plan is empty.
          */
         post: operations["leaveNetwork"];
         delete?: never;
@@ -14654,7 +14676,7 @@ export interface components {
         };
         /**
          * LeaveBody
-         * @description `force` confirms leaving although no other admin node is running.
+         * @description `force` confirms leaving although no other admin node is running, and `strand_work` despite the leave plan.
          */
         LeaveBody: {
             /**
@@ -14663,6 +14685,25 @@ export interface components {
              * @example false
              */
             force?: boolean;
+            /**
+             * Strand Work
+             * @default false
+             */
+            strand_work?: boolean;
+        };
+        /**
+         * LeavePlan
+         * @description What its controller can no longer reach once this node leaves. It keeps running, but nothing manages it.
+         *
+         *     Attributes:
+         *         held: The work of other members on this node's providers.
+         *         on_peers: This node's work on the providers of other members.
+         */
+        LeavePlan: {
+            /** Held */
+            held: components["schemas"]["StrandedWork"][];
+            /** On Peers */
+            on_peers: components["schemas"]["StrandedWork"][];
         };
         /**
          * LogEntry
@@ -16051,6 +16092,7 @@ export interface components {
          *             plaintext exchange; nothing is ever scheduled on it.
          *         last_seen: When this node last had evidence that the peer was running.
          *         rtt_s: The last measured round-trip time, or None if none was measured.
+         *         clock_skew_s: How many seconds its clock is ahead of this node's, or None if that was not measured.
          *         is_connected: Whether a link to the peer is open.
          *         problem: A conflict or a refusal that needs an operator, with the next step; otherwise empty.
          */
@@ -16074,6 +16116,8 @@ export interface components {
             last_seen: string;
             /** Rtt S */
             rtt_s: number | null;
+            /** Clock Skew S */
+            clock_skew_s: number | null;
             /**
              * Is Connected
              * @default false
@@ -17398,6 +17442,7 @@ export interface components {
          *         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
          *         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
          *         is_cordoned_by_owner: For a peer's provider, whether its owner has cordoned it.
+         *         is_revoked: For a peer's provider, whether that peer was revoked. The provider is then unreachable for good.
          *         supported_models: The AI models that its node can serve, from `agent.supported_models`.
          */
         ProviderInfo: {
@@ -17490,6 +17535,11 @@ export interface components {
              * @default false
              */
             is_cordoned_by_owner: boolean;
+            /**
+             * Is Revoked
+             * @default false
+             */
+            is_revoked: boolean;
             /**
              * Supported Models
              * @default []
@@ -21502,6 +21552,28 @@ export interface components {
             size_bytes: number;
             /** Sha256 */
             sha256: string;
+        };
+        /**
+         * StrandedWork
+         * @description The instances and volumes of one application on one provider, and how to move them first.
+         */
+        StrandedWork: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Instances */
+            instances: string[];
+            /** Volumes */
+            volumes: string[];
+            /**
+             * Message
+             * @example This node holds shop for node-a: instance shop-db-0, volume db/data.
+             */
+            message: string;
+            /** Hint */
+            hint: string;
         };
         /**
          * Task
@@ -33736,6 +33808,27 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    planLeave: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeavePlan"];
                 };
             };
             default: components["responses"]["Problem"];
