@@ -15,6 +15,7 @@ from iarnet.models.volume import VolumeRecord, build_image_volume_key, build_vol
 from iarnet.planning.bindings import insert_addresses, map_addresses
 from iarnet.planning.data_location import find_data_locations
 from iarnet.planning.desired_state import build_instance_specs, format_instance_name
+from iarnet.planning.failover import has_successor
 from iarnet.providers.container_inputs import list_volume_mounts, normalize_path
 from iarnet.store.base import Store
 
@@ -124,8 +125,10 @@ def map_volume_paths(spec: InstanceSpec, image_paths: Iterable[str]) -> dict[str
 
 
 async def _load_deployed(store: Store, app: str, records: Sequence[VolumeRecord]) -> list[DataInstance]:
-    found = []
-    for instance in await store.instances.list(app=app):
+    found, instances = [], await store.instances.list(app=app)
+    lost = {state.info.id for state in await store.providers.list_states() if state.status == "unreachable"}
+    # A forced change has abandoned the data of the instances that it replaced.
+    for instance in (i for i in instances if i.provider_id not in lost or not has_successor(i, instances)):
         if spec := await store.instances.get_spec(instance.name):
             has_failed = instance.state != "running" and not instance.is_complete(spec)
             holder = DataInstance(instance, spec, has_failed=has_failed)
