@@ -109,7 +109,7 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     m1.ok("backups", "restore", backup, "--component", "store", "--yes")
     until(lambda: fetch(m1, "store") == "orders", "the data is back")
     (old,) = (v for v in m1.ok("--json", "volumes", "ls").json["volumes"] if v["provider_id"] == retired)
-    m1.ok("volumes", "rm", f"shop/{old['key']}", "--provider", retired, "--force", "--yes")
+    m1.ok("volumes", "rm", old["name"], "--provider", retired, "--force", "--yes")
     until(lambda: retired not in list_providers(m1), "the revoked provider is forgotten")
 
 
