@@ -24,7 +24,7 @@ class StrandedWork(Value):
 
 
 class LeavePlan(Value):
-    """What its controller can no longer reach once this node leaves. It keeps running, but nothing manages it.
+    """The work that its controller cannot reach once this node has left. It keeps running, unmanaged.
 
     Attributes:
         held: The work of other members on this node's providers.

@@ -60,7 +60,7 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     until(lambda: "m2" in list_providers(m1), "m1 sees the provider of m2")
     on_m2 = {"placement": "{provider: m2}", **STOP_AT_ONCE}
     source = application(
-        tmp_path / "shop",
+        tmp_path / "depot",
         server(placement="{provider: local-docker}", **STOP_AT_ONCE),
         server("api", publish="false", **on_m2),
         component("store", SERVE_DATA, kind="web", ports="[8080]", volumes='["data:/data"]', **on_m2),
@@ -70,11 +70,11 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     assert run_in(m2, "api", "cat /sys/class/net/eth0/mtu") == "1200"
     assert run_in(m1, "web", "cat /sys/class/net/eth0/mtu") == "1500"
     run_in(m2, "store", "echo orders > /data/index.html")
-    backup = m1.ok("--json", "backups", "create", "shop").json["id"]
+    backup = m1.ok("--json", "backups", "create", "depot").json["id"]
 
     held, own = (node.cli("network", "leave") for node in (m2, m1))
-    assert "This node holds shop for m1: instance iarnet-shop-api-" in held.err
-    assert "m2 holds shop for this node: instance iarnet-shop-api-" in own.err
+    assert "This node holds depot for m1: instance iarnet-depot-api-" in held.err
+    assert "m2 holds depot for this node: instance iarnet-depot-api-" in own.err
     for node, result in ((m2, held), (m1, own)):
         assert "data. To move it, run `iarnet providers drain m2`" in " ".join(result.err.split())
         assert node.api("POST", "/api/v1/network/leave", {"force": True}).json()["code"] == "ConfirmationRequired"
@@ -88,24 +88,24 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     start_nodes(successor)
     m1.ok("network", "revoke", "m2", "--yes")
     successor.ok("network", "join", m1.create_token(), "--timeout", "60s")
-    until(lambda: fetch(m1, "api") == "ok" and successor.list_containers("shop"), "api runs on the successor", 120)
+    until(lambda: fetch(m1, "api") == "ok" and successor.list_containers("depot"), "api runs on the successor", 120)
     providers = list_providers(m1)
     (retired,) = (id for id, state in providers.items() if state["info"]["is_revoked"])
     assert providers["m2"]["info"]["node_id"] == successor.describe_membership()["node_id"]
     assert providers[retired]["reserved"]["memory_bytes"] == 0
     assert [retired, "peer", "revoked"] in [line.split()[:3] for line in m1.ok("providers", "ls").out.splitlines()]
 
-    until(lambda: m1.api("GET", "/api/v1/apps/shop").json()["status"] == "degraded", "the failover has ended")
-    status = " ".join(m1.cli("status", "shop").out.split())
+    until(lambda: m1.api("GET", "/api/v1/apps/depot").json()["status"] == "degraded", "the failover has ended")
+    status = " ".join(m1.cli("status", "depot").out.split())
     assert f"store waits, because revoked provider {retired} has its volume" in status
     assert f"only waits, because revoked provider {retired} may still run" in status
-    assert "run `iarnet deploy shop --no-fetch --force`" in status
-    m1.cli("deploy", "shop", "--no-fetch")
-    assert [name.split("-")[2] for name in successor.list_containers("shop", stopped=True)] == ["api"]
+    assert "run `iarnet deploy depot --no-fetch --force`" in status
+    m1.cli("deploy", "depot", "--no-fetch")
+    assert [name.split("-")[2] for name in successor.list_containers("depot", stopped=True)] == ["api"]
 
-    m1.ok("deploy", "shop", "--no-fetch", "--force")
+    m1.ok("deploy", "depot", "--no-fetch", "--force")
     assert fetch(m1, "store") == "empty"
-    m1.ok("backups", "ls", "shop")
+    m1.ok("backups", "ls", "depot")
     m1.ok("backups", "restore", backup, "--component", "store", "--yes")
     until(lambda: fetch(m1, "store") == "orders", "the data is back")
     (old,) = (v for v in m1.ok("--json", "volumes", "ls").json["volumes"] if v["provider_id"] == retired)
