@@ -164,7 +164,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         takeover=takeover,
         former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
-        aliases=list_provider_aliases([s.info for s in states.values()]) | adoption.aliases if adoption else {},
+        aliases=list_provider_aliases([s.info for s in states.values()], adoption.aliases) if adoption else {},
     )
 
 

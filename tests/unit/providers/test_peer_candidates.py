@@ -8,6 +8,7 @@ from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.providers.peer.candidates import derive_retired_id, describe_peer_providers
+from iarnet.scheduling.placement.aliases import list_provider_aliases
 from iarnet.scheduling.placement.capacity import free_resources
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -52,6 +53,13 @@ def test_successor_waits_for_the_id_of_a_revoked_peer() -> None:
     assert list_ids(successor, known=[old, retired]) == []
     assert list_ids(successor, known=[retired]) == ["m2"]
     assert derive_retired_id(retired) == retired.id
+
+
+def test_adopted_constraints_select_the_successor_of_a_revoked_peer() -> None:
+    old = ProviderInfo(id="m2-1111", name="old", type="peer", is_revoked=True)
+    new, recorded = ProviderInfo(id="m2-2222", name="new", type="peer"), {"local-docker": old.id}
+    assert list_provider_aliases([old], recorded) == recorded
+    assert list_provider_aliases([old, new], recorded) == {"m2": new.id, "local-docker": new.id}
 
 
 def test_only_live_members_with_valid_provider_ids_are_candidates() -> None:
