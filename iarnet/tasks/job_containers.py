@@ -234,7 +234,7 @@ async def _derive_target(
     """Return the target of a component without replicas: on one of the `used` providers, if there are any."""
     adoption = next((each for each in await store.controls.list(app.name) if each.is_adopted_here), None)
     states = [s for s in states if s.info.adopted_origin_id == (adoption.claim.origin_id if adoption else "")]
-    aliases = list_provider_aliases(s.info for s in states) | adoption.aliases if adoption else {}
+    aliases = list_provider_aliases([s.info for s in states], adoption.aliases) if adoption else {}
     allowed = [aliases.get(name, name) for name in (component.placement.providers if component.placement else ())]
     usable = [s for s in states if can_run_jobs(s.info) and s.info.id in (used or allowed or [s.info.id])]
     if not usable:

@@ -14693,7 +14693,7 @@ export interface components {
         };
         /**
          * LeavePlan
-         * @description What its controller can no longer reach once this node leaves. It keeps running, but nothing manages it.
+         * @description The work that its controller cannot reach once this node has left. It keeps running, unmanaged.
          *
          *     Attributes:
          *         held: The work of other members on this node's providers.
