@@ -7,7 +7,7 @@ from iarnet.errors import InstanceExited, NotFound, NotReady
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
-from iarnet.models.variables import is_placeholder_value
+from iarnet.models.variables import is_placeholder_value, is_sensitive
 from iarnet.planning.instance_problems import suggest_memory_mib
 from iarnet.providers.base import Provider
 from iarnet.providers.port_mismatch import PortMismatchDetector, SpecResolver
@@ -123,6 +123,8 @@ def _retry_hint(spec: InstanceSpec) -> str:
     if placeholder is None:
         return hint
     command = f"`iarnet retry {spec.app} --set {spec.component}.env.{placeholder}=…`"
+    if is_sensitive(placeholder):
+        command = f"`iarnet env set -a {spec.app} -c {spec.component} --sensitive {placeholder}`"
     return f"{hint} {placeholder} still has a placeholder value; set it with {command}."
 
 

@@ -2,6 +2,7 @@
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import GrepMatch, RepoFiles
+from iarnet.models.variables import is_sensitive
 
 _SOURCE_SUFFIXES = (
     ".go",
@@ -60,6 +61,9 @@ def _is_relevant(match: GrepMatch) -> bool:
 
 
 def _warn(draft: ComponentDraft, code: str, message: str, found: dict[str, GrepMatch]) -> None:
-    options = " ".join(f"--set {draft.name}.env.{name}=…" for name in sorted(found)[:_MAX_VARIABLES])
+    names = sorted(found)[:_MAX_VARIABLES]
+    options = " ".join(f"--set {draft.name}.env.{name}=…" for name in names if not is_sensitive(name))
+    if secrets := ", ".join(f"{name}=…" for name in names if is_sensitive(name)):
+        options = f"{options} --secret-env-file FILE, where FILE has {secrets}".lstrip()
     first = next(iter(found.values()))
     draft.warn(code, f"{draft.name} {message}: {options}", first.path, first.line)

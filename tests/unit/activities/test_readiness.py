@@ -58,7 +58,7 @@ async def test_hint_names_placeholder_variable(memory: MemoryHarness) -> None:
     await memory.exit_instance(spec.name, 1)
     with pytest.raises(InstanceExited) as ended:
         await wait_for_instance(memory.provider, spec, "healthy")
-    assert f"set it with `iarnet retry {spec.app} --set {spec.component}.env.TOKEN=…`" in ended.value.hint
+    assert f"set it with `iarnet env set -a {spec.app} -c {spec.component} --sensitive TOKEN`" in ended.value.hint
 
 
 async def test_running_instance_without_health_check_is_ready(memory: MemoryHarness) -> None:
