@@ -1,6 +1,7 @@
 """Activities that restore failed instances in place, also while a deployment is running (decision 0087)."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
 
 from temporalio import activity
 
@@ -25,6 +26,9 @@ from iarnet.store.base import Clock, Store
 from iarnet.traffic.firewall.controller import FirewallController
 from iarnet.traffic.gateway.base import Gateways
 
+ConfirmControl = Callable[[str, str], Awaitable[None]]
+"""Raises `Conflict` if another node may have adopted an application. Its second argument is a provider's owner."""
+
 
 class RecoveryActivities:
     """Activities that restart or recreate instances under their own name and spec.
@@ -44,7 +48,9 @@ class RecoveryActivities:
         secrets: SecretStore,
         clock: Clock,
         firewall: FirewallController | None = None,
+        confirm_control: ConfirmControl | None = None,
     ) -> None:
+        self._confirm_control = confirm_control
         self._firewall = firewall or FirewallController(store, providers, gateways)
         self._store = store
         self._providers = providers
@@ -112,7 +118,7 @@ class RecoveryActivities:
     async def _heal(self, target: RestartInput) -> RestartResult:
         async with self._removal_locks.get(target.instance):
             spec = await self._get_spec(target)
-            if spec is None or spec.kind == "job" or await self._was_replaced_by_force(target, spec):
+            if spec is None or spec.kind == "job" or await self._was_replaced_by_force(target):
                 return RestartResult(outcome="ignored")
             if await is_fenced(self._store, target.app, target.instance):
                 return RestartResult(outcome="ignored")
@@ -129,7 +135,8 @@ class RecoveryActivities:
             if before and await _is_healthy(target, before, provider, spec):
                 await self._admit(before)  # an earlier attempt may have restarted it and then crashed
                 return RestartResult(outcome="ignored")
-            started = await self._start(provider, spec, was_missing=before is None)
+            await self._require_control(target)
+            started = await self._start(provider, spec, before)
         fault_injection.crash_if_fault_armed("instance.restarted")
         if not await self._await_and_admit(target, provider, spec, started):
             return RestartResult(outcome="ignored")
@@ -151,27 +158,40 @@ class RecoveryActivities:
     async def _was_completed(self, spec: InstanceSpec) -> bool:
         return any(map(spec.is_completed_by, await self._store.instances.list(names=[spec.name])))
 
-    async def _was_replaced_by_force(self, target: RestartInput, spec: InstanceSpec) -> bool:
+    async def _was_replaced_by_force(self, target: RestartInput) -> bool:
         """Check for a singleton or an instance with volumes whose successor exists. The two must not both run."""
         rows = await self._store.instances.list(app=target.app)
         own = (row for row in rows if (row.name, row.provider_id) == (target.instance, target.provider_id))
-        if not (replaced := next((row for row in own if has_successor(row, rows)), None)):
-            return False
-        app = await self._store.apps.get(target.app)
-        revision = await self._store.revisions.get(app.name, app.revision or spec.revision)
-        component = revision.get_component(spec.component) if revision else None
-        return bool(replaced.volumes or (component and component.singleton))
+        replaced = next((row for row in own if has_successor(row, rows)), None)
+        return replaced is not None and await self._is_exclusive(replaced)
 
-    async def _start(self, provider: Provider, spec: InstanceSpec, *, was_missing: bool) -> Instance:
+    async def _require_control(self, target: RestartInput) -> None:
+        """Raise `InstanceFailed` if an adopter may have replaced the instance while this node was down."""
+        rows = await self._store.instances.list(provider_id=target.provider_id, names=[target.instance])
+        if self._confirm_control and rows and await self._is_exclusive(rows[0]):
+            try:
+                await self._confirm_control(target.app, self._providers.get(target.provider_id).info.node_id)
+            except Conflict as error:
+                message = f"{target.component} must not run twice. {error.message}"
+                raise InstanceFailed(message, where=target.instance, hint=error.hint) from error
+
+    async def _is_exclusive(self, instance: Instance) -> bool:
+        app = await self._store.apps.get(instance.app)
+        revision = await self._store.revisions.get(app.name, app.revision or instance.revision)
+        component = revision.get_component(instance.component) if revision else None
+        return bool(instance.volumes or (component and component.singleton))
+
+    async def _start(self, provider: Provider, spec: InstanceSpec, before: Instance | None) -> Instance:
         """Suspend traffic to the instance and start it again. Raise `NotFound` if it takes a change to do that."""
         await self._gateways.get(provider.info.id).suspend_endpoint(spec.name)
         fault_injection.crash_if_fault_armed("instance.suspended")
         # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
         async with self._expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
             try:
-                if was_missing:  # not stopped, because a change may have recreated it in the meantime
+                if before is None:  # not stopped, because a change may have recreated it in the meantime
                     raise NotFound(f"Instance {spec.name} no longer exists.", where=spec.name)
-                if await provider.stop(spec.name):
+                # An owner never restarts what it was told to stop, and this node may be shutting down as well.
+                if before.state != "exited" and await provider.stop(spec.name):
                     await record_forced_kill(self._store, spec, self._clock())
                 await self._firewall.prepare_start(provider, spec)
                 return await provider.restart(spec.name)

@@ -14,6 +14,7 @@ from activities.app_project import get_app_project
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
+from activities.instance_recovery import ConfirmControl
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
@@ -61,7 +62,9 @@ class InstanceActivities:
         firewall: FirewallController | None = None,
         logs: AppLogCollector | None = None,
         files: FileSaver | None = None,
+        confirm_control: ConfirmControl | None = None,
     ) -> None:
+        self._confirm_control = confirm_control
         self._files = files
         self._logs = logs
         self._firewall = firewall or FirewallController(store, providers, gateways)
@@ -113,6 +116,8 @@ class InstanceActivities:
         assert spec is not None, "a deploy operation carries its spec"
         provider = self._providers.get(op_input.operation.provider_id)
         async with auto_heartbeat():
+            if self._confirm_control:  # the change may have been resumed after a reboot
+                await self._confirm_control(spec.app, provider.info.node_id)
             spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
             fault_injection.crash_if_fault_armed("instance.intended")

@@ -14,6 +14,7 @@ from activities.newer_instances import check_volume_locations
 from activities.options import build_task_queue, node_task_queue
 from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.prepare.carried_data import CarriedData, find_carried_data
+from iarnet.apps.prepare.forced_replacements import RecordReplacements, record_forced_replacements
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.image_pins import (
     describe_image_updates,
@@ -129,7 +130,9 @@ class PlanningActivities:
         default_domains: DefaultDomains | None = None,
         retention: RetentionPolicy | None = None,
         settings: SettingsPlanner | None = None,
+        record_replacements: RecordReplacements | None = None,
     ) -> None:
+        self._record_replacements = record_replacements
         self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
         self._default_domains = default_domains
@@ -193,6 +196,9 @@ class PlanningActivities:
                 _check_size(plan)
             if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
                 await self._revisions.save_target(target, prepare.request)
+                if prepare.request.force and not prepare.compensation and (recorder := self._record_replacements):
+                    epoch = prepare.deployment.epoch
+                    plan = await record_forced_replacements(recorder, plan, target.revision, snapshot, epoch)
             if not prepare.dry_run:
                 await rollouts.save(plan.revision, self._clock())
             if not prepare.dry_run and not prepare.compensation:

@@ -163,7 +163,10 @@ async def confirm_move(
     elif force:
         await context.store.volumes.delete(app, move.spare_copy, move.keys)
     else:
-        hint = "Restore the provider, or add --force to leave the data there and forget it."
+        hint = (
+            "Restore the provider, or add --force to abandon the unused copy of "
+            f"{', '.join(sorted(move.keys))} there. The copy in use is kept."
+        )
         raise VolumeUnavailable(f"Provider {move.spare_copy} is unavailable.", where=move.spare_copy, hint=hint)
     status = "completed" if move.status == "awaiting-confirmation" else move.status
     return await context.store.moves.update(

@@ -92,7 +92,10 @@ async def delete_secret(name: SecretName, context: ContextDep, scope: SecretScop
         below = next((other for other in await scope.list_names() if other.startswith(f"{name}/")), name)
         raise Conflict(f"Other secrets are nested under {name!r}.", where=below, hint="Delete them first.")
     if not force and (users := await find_secret_references(context.store, stored, _list_readable(scope))):
-        hint = f"Remove those references first, or run `iarnet env secrets rm {name} --force`."
+        hint = (
+            f"Remove those references first, or run `iarnet env secrets rm {name} --force`, which deletes its value "
+            "for good. What uses it then cannot be deployed."
+        )
         raise Conflict(f"Secret {name!r} is used by {', '.join(users)}.", where=name, hint=hint)
     await context.secrets.delete(stored)
 

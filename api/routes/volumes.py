@@ -94,7 +94,7 @@ async def delete_volume(
             raise VolumeUnavailable(
                 f"Volume {found.name} is on provider {found.provider_id}, which is unavailable.",
                 where=found.provider_id,
-                hint="Restore the provider, or add --force to give up the data and delete only the volume's record.",
+                hint="Restore the provider, or add --force to abandon all data in the volume and delete its record.",
             )
         await context.store.volumes.delete(app, found.provider_id, [key])
         return
@@ -179,5 +179,5 @@ def _require_unused(volume: VolumeView, force: bool) -> None:
         hint = f"Run `iarnet apps stop {volume.app}` first."
         raise Conflict(f"Volume {volume.name} is in use.", where=volume.name, hint=hint)
     if volume.state == "idle" and not force:
-        hint = f"Add --force to delete it anyway; {volume.component} then starts with an empty volume."
+        hint = f"Add --force to delete it with all its data; {volume.component} then starts with an empty volume."
         raise Conflict(f"{volume.app} needs volume {volume.name} when it starts.", where=volume.name, hint=hint)

@@ -65,11 +65,12 @@ class SharingSettings(Value):
         le=MAX_PRIORITY,
         description="highest priority that a peer's work has against this node's own and that of other peers",
     )
-    abandon_after_s: float = Field(
-        default=86400.0,
+    abandon_after_s: float | None = Field(
+        default=None,
         ge=1,
         le=3650 * 86400,
-        description="seconds without contact from a peer after which its instances are removed; volumes are kept",
+        description="seconds without contact from a peer after which its instances are removed; volumes are kept. "
+        "If unset, its applications keep running, and its tasks are removed after 24 hours",
     )
 
     @property

@@ -9,7 +9,7 @@ from iarnet.models.app import App, Revision
 from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.app_traffic import AppMesh
 from iarnet.models.backup_target import BackupTarget
-from iarnet.models.base import AppName, Timestamp, Value, WorkflowRequest
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.project import ProjectName
@@ -29,9 +29,23 @@ MAX_UPLOAD_BYTES = 1024 * 1024
 
 CredentialKind = Literal["git", "webhook", "backup-key", "access-key", "secret-key"]
 
+_MAX_LISTED = 1024
 _TERM_EPOCHS = 2**40
 _NODE_EPOCHS = 2**24
 _Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,254}$")]
+
+
+class Replacement(Value):
+    """A forced change's statement that a component's older instances on a member, or on any, must not run again."""
+
+    component: ComponentName
+    epoch: int = Field(ge=0, le=2**53)
+    node_id: _Name | None = None
+
+    def covers(self, instance: Instance, node_id: str) -> bool:
+        """Return whether an instance on a member is one of those that were replaced."""
+        is_older = instance.component == self.component and instance.epoch < self.epoch
+        return is_older and self.node_id in (None, node_id)
 
 
 class ControlClaim(Value):
@@ -45,6 +59,9 @@ class ControlClaim(Value):
         revision: The revision in the sealed state.
         state_digest: The SHA-256 digest of the sealed state.
         witness_ids: The witnesses of a highly available application. The admin nodes among them are its standbys.
+        voter_ids: The nodes of which a majority records a forced replacement, and lets an owner restart a singleton.
+        singletons: The components of `revision` that are singletons.
+        replacements: The forced replacements whose old instances may still exist.
     """
 
     origin_id: _Name
@@ -59,6 +76,9 @@ class ControlClaim(Value):
     is_deleted: bool = False
     state_digest: str = Field(default="", max_length=64)
     witness_ids: tuple[_Name, ...] = Field(default=(), max_length=16)
+    voter_ids: tuple[_Name, ...] = Field(default=(), max_length=_MAX_LISTED)
+    singletons: tuple[ComponentName, ...] = Field(default=(), max_length=_MAX_LISTED)
+    replacements: tuple[Replacement, ...] = Field(default=(), max_length=_MAX_LISTED)
 
     @property
     def key(self) -> tuple[str, str]:
@@ -158,11 +178,13 @@ class WitnessReply(Value):
         sees_controller: Gossip lists the node in the question as running.
         adoption: The newest record, without its state, if the application was ever adopted.
         refusal: With `checks_standby`, why the member would not adopt the application; empty if it would.
+        replacements: Those in the member's newest record.
     """
 
     sees_controller: bool
     adoption: ControlRecord | None = None
     refusal: str = Field(default="", max_length=2000)
+    replacements: tuple[Replacement, ...] = Field(default=(), max_length=_MAX_LISTED)
 
 
 class RecordQuery(Value):

@@ -8,13 +8,21 @@ from typing import Literal
 from pydantic import Field
 
 from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.component import HealthCheck
+from iarnet.models.firewall import EgressPolicy
+from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY
 from iarnet.models.resources import Resources
 from iarnet.models.task_files import FileLimits
-from iarnet.models.workload import WorkloadType
+from iarnet.models.volume import build_volume_key
+from iarnet.models.volume_helper import is_volume_helper
+from iarnet.models.workload import WorkloadType, is_job_instance
 
 RESERVATION_S = 60.0
 """How long capacity or a network is held for an instance that does not exist yet."""
+
+TASK_RETENTION_S = 86400.0
+"""How long the tasks of a silent borrower are kept, unless `sharing.abandon_after_s` is set."""
 
 CAPACITY_WAIT_S = 20.0
 """How long an owner delays its answer to a borrower that waits for capacity."""
@@ -49,7 +57,7 @@ class SharingPolicy:
     instances: int
     applications: int
     images: ImagePolicy
-    abandon_after_s: float
+    abandon_after_s: float | None
     host_ports: range
     network_pool: str
     gateway_ports: tuple[int, ...] = ()
@@ -85,7 +93,31 @@ class Scope(Value):
         return f"{app}-{_digest(self.origin_id, self.provider_id, app)}"
 
 
-class PeerLease(Value):
+class SupervisedInstance(Value):
+    """The facts with which an owner restarts an instance without its controller.
+
+    Attributes:
+        has_data: It has a writable volume.
+        is_one_off: It is complete once it has exited with code 0.
+        is_stopped: The owner has stopped it, and only the controller starts it again.
+    """
+
+    has_data: bool = False
+    is_one_off: bool = False
+    is_stopped: bool = False
+    health: HealthCheck | None = None
+
+    @classmethod
+    def from_spec(cls, spec: InstanceSpec, instance: Instance) -> "SupervisedInstance | None":
+        """Describe a deployed instance. Return None for one that nothing restarts: a job, a task or a helper."""
+        if spec.kind == "job" or is_job_instance(spec.name) or is_volume_helper(spec.name):
+            return None
+        read_only = {build_volume_key(spec.component, each) for each in spec.volumes if each.read_only}
+        has_data = bool({*instance.volumes} - read_only)
+        return cls(has_data=has_data, is_one_off=spec.container.restart == "on-failure", health=spec.health)
+
+
+class _LeaseTerms(Value):
     """Permission for one application of another node to run on one of this node's providers.
 
     Attributes:
@@ -123,18 +155,34 @@ class PeerLease(Value):
         return f"{_LEDGER_PREFIX}{self.id}"
 
 
-class PeerLeaseStatus(PeerLease):
+class PeerLease(_LeaseTerms):
+    """A lease as its owner stores it.
+
+    Attributes:
+        supervised: By name, the instances that the owner restarts while the controller is silent.
+        egress: The policy of the application's network, which must be in place before an instance starts.
+    """
+
+    supervised: dict[str, SupervisedInstance] = {}
+    egress: EgressPolicy | None = None
+
+
+class PeerLeaseStatus(_LeaseTerms):
     """A lease and what it holds.
 
     Attributes:
         volumes: Their keys, or null if the provider is unavailable.
-        expires_at: When an open lease ends unless its controller makes contact.
+        expires_at: When an open lease ends unless its controller makes contact; null if it does not.
+        silent_s: The seconds since the last contact with the controller.
+        restart_problems: By name, why exited instances are not restarted while the controller is silent.
     """
 
     instances: tuple[str, ...]
     resources: Resources
     volumes: tuple[str, ...] | None
     expires_at: Timestamp | None
+    silent_s: float
+    restart_problems: dict[str, str]
 
 
 class LeaseInput(Value):

@@ -289,6 +289,10 @@ class ProviderMonitor:
                 await self._problems.report_memory_kill(current)
             if current and self._is_left_to_platform(current):
                 continue
+            if current and self._was_restarted_by_owner(row, current):
+                await self._record(current)
+                # The health watch finds it running, and admits it if its endpoint is still suspended.
+                await self._publish(ProviderEvent(provider_id=self.provider.info.id, kind="died", instance=current))
             if (row.state in _STARTED_STATES or row.is_restarting) and (
                 current is None or current.state != "running"
             ):
@@ -298,6 +302,10 @@ class ProviderMonitor:
                 await self._publish(
                     ProviderEvent(provider_id=self.provider.info.id, kind=kind, instance=current or gone)
                 )
+
+    def _was_restarted_by_owner(self, row: Instance, current: Instance) -> bool:
+        is_later_run = current.state == "running" and row.started_at not in (None, current.started_at)
+        return bool(self.provider.info.node_id) and is_later_run
 
     async def _run_measure_loop(self) -> None:
         while True:

@@ -36,19 +36,23 @@ class WaitingComponent:
         if self.node:
             return (
                 f"{self.component} waits for unreachable node {self.node}, where the previous controller may have "
-                f"started it; to risk a second instance, run `{self._force_command}`"
+                f"started it; to risk a second instance, {self._force_remedy}"
             )
         subject = f"has its volume {self.volume}" if self.volume else f"may still run {self.instance}"
         if self.is_revoked:
             return f"{self.component} waits, because revoked provider {self.provider_id} {subject}. {self._remedy}"
         return (
             f"{self.component} waits for unreachable provider {self.provider_id}, which {subject}; to replace it "
-            f"{'without its data' if self.volume else 'anyway'}, run `{self._force_command}`"
+            f"{'without its data' if self.volume else 'anyway'}, {self._force_remedy}"
         )
 
     @property
-    def _force_command(self) -> str:
-        return f"iarnet deploy {self.app} --no-fetch --force"
+    def _force_remedy(self) -> str:
+        """The command and its cost. It replaces all waiting components, not only this one."""
+        return (
+            f"run `iarnet deploy {self.app} --no-fetch --force`, which abandons the volumes and written files of "
+            "every component that waits"
+        )
 
     @property
     def _remedy(self) -> str:
@@ -82,15 +86,14 @@ class WaitingComponent:
                 "unavailable.",
                 where=self.provider_id,
                 component=self.component,
-                hint=f"Restore {self.provider_id}. To continue with an empty volume instead, run "
-                f"`{self._force_command}`.",
+                hint=f"Restore {self.provider_id}. To continue with an empty volume instead, {self._force_remedy}.",
             )
         return StopUnconfirmed(
             f"{self.component} must not run twice, and provider {self.provider_id}, which is unavailable, may still "
             f"run {self.instance}.",
             where=self.provider_id,
             component=self.component,
-            hint=f"Restore {self.provider_id}. If the instance has certainly stopped, run `{self._force_command}`.",
+            hint=f"Restore {self.provider_id}. If the instance has certainly stopped, {self._force_remedy}.",
         )
 
 

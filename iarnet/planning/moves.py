@@ -235,7 +235,8 @@ def require_free_target(app: str, plan: MovePlan, existing: Collection[str]) -> 
         raise Conflict(
             f"Provider {plan.target} already has a volume {app}/{taken[0]}, and a move overwrites nothing.",
             where=plan.target,
-            hint=f"If it is not needed, run `iarnet volumes rm {app}/{taken[0]} --provider {plan.target} --force`.",
+            hint=f"To delete that volume with all its data, run `iarnet volumes rm {app}/{taken[0]} --provider "
+            f"{plan.target} --force`.",
         )
 
 

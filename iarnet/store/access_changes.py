@@ -43,6 +43,10 @@ class AccessDatabase:
         """Run a serializable write transaction, and count it."""
         return await self._count(self._database.write_serializable(work))
 
+    async def write_durable(self, work: Callable[[Connection], T]) -> T:
+        """Run a durable write transaction, and count it."""
+        return await self._count(self._database.write_durable(work))
+
     def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Watch the underlying database."""
         return self._database.watch_changes()

@@ -33,8 +33,8 @@ class SqlControlRepository:
         self._clock = clock
 
     async def save(self, entry: ControlEntry) -> None:
-        """Upsert an entry by application and origin."""
-        await self._database.write(lambda connection: _save(connection, entry))
+        """Upsert an entry by application and origin. Other nodes rely on it, so it must outlast a power loss."""
+        await self._database.write_durable(lambda connection: _save(connection, entry))
 
     async def delete(self, origin_id: str, app: str) -> None:
         """Delete an entry's row."""

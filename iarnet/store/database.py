@@ -46,6 +46,10 @@ class Database(Protocol):
         """Run a serializable write transaction. `work` may be retried from the start."""
         ...
 
+    async def write_durable(self, work: Callable[[Connection], T]) -> T:
+        """Like `write_serializable`, but return only once a power loss cannot undo the transaction."""
+        ...
+
     def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Yield None once the watch is established, then the subjects of the writes that any process commits."""
         ...

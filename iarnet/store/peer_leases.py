@@ -23,7 +23,7 @@ class SqlPeerLeaseRepository:
         self._clock = clock
 
     async def save(self, lease: PeerLease) -> None:
-        """Upsert a lease, and attribute its usage to its controller."""
+        """Upsert a lease, and attribute its usage to its controller. A recorded stop must outlast a power loss."""
         values = lease.scope.model_dump(exclude={"is_local"}) | {"lease": lease, "renewed_at": lease.renewed_at}
         now = self._clock()
 
@@ -31,7 +31,7 @@ class SqlPeerLeaseRepository:
             upsert_row(connection, peer_leases, {"id": lease.id}, values)
             apply_borrower(connection, lease, now)
 
-        await self._database.write_serializable(work)
+        await self._database.write_durable(work)
 
     async def renew(self, scope: Scope, time: datetime, controller_id: str | None = None) -> None:
         """Update the selected leases in one statement."""

@@ -95,6 +95,10 @@ class PostgresDatabase:
             hint="Try again. If the problem persists, check the database for long-running transactions.",
         )
 
+    async def write_durable(self, work: Callable[[Connection], T]) -> T:
+        """Run `work` as a serializable write; by default, the server syncs every commit."""
+        return await self.write_serializable(work)
+
     async def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Listen for the triggers' notifications, on a connection outside the pool."""
         pending: set[ChangeNotice] = set()

@@ -57,9 +57,22 @@ class SqliteDatabase:
 
     async def write(self, work: Callable[[Connection], T]) -> T:
         """Run `work` on the writer thread. Once started, it completes even if the caller is cancelled."""
+        return await self._write(work, "NORMAL")
 
+    async def write_serializable(self, work: Callable[[Connection], T]) -> T:
+        """Run `work` as an ordinary write; SQLite allows only one writer at a time."""
+        return await self.write(work)
+
+    async def write_durable(self, work: Callable[[Connection], T]) -> T:
+        """Run `work` as a write that syncs the log, which otherwise only a checkpoint does."""
+        return await self._write(work, "FULL")
+
+    async def _write(self, work: Callable[[Connection], T], synchronous: str) -> T:
         def transaction() -> T:
             with translate_database_errors(self._url), self._engine.begin() as connection:
+                if connection.info.get("synchronous", "NORMAL") != synchronous:
+                    connection.exec_driver_sql(f"PRAGMA synchronous = {synchronous}")
+                    connection.info["synchronous"] = synchronous
                 # A deferred transaction fails if it meets another writer on its first write; an immediate one waits.
                 connection.exec_driver_sql("BEGIN IMMEDIATE")
                 result = work(connection)
@@ -69,10 +82,6 @@ class SqliteDatabase:
             return result
 
         return await asyncio.get_running_loop().run_in_executor(self._writer, transaction)
-
-    async def write_serializable(self, work: Callable[[Connection], T]) -> T:
-        """Run `work` as an ordinary write; SQLite allows only one writer at a time."""
-        return await self.write(work)
 
     async def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Read `change_log` after this process's writes, and poll it for the rare writes of others."""

@@ -69,6 +69,17 @@ class SqlTrafficRepository:
         """Read the endpoints, sorted by instance and provider."""
         return await self._database.read(lambda connection: _list_endpoints(connection, app, provider_id))
 
+    async def list_endpoint_addresses(self, provider_id: str) -> set[str]:
+        """Read the addresses of own and borrowed endpoints on one connection."""
+
+        def work(connection: Connection) -> set[str]:
+            own = select_rows(connection, _ENDPOINTS, provider_id=provider_id).scalars().all()
+            borrowed = select_rows(connection, _BORROWED, provider_id=provider_id).scalars().all()
+            endpoints = (*own, *(endpoint for each in borrowed for endpoint in each.traffic.endpoints))
+            return {each.address for each in endpoints if each.revision is not None}
+
+        return await self._database.read(work)
+
     async def delete_endpoint(self, instance: str, provider_id: str | None = None) -> None:
         """Delete the instance's endpoints."""
         await self._write(lambda c: delete_rows(c, tables.endpoints, instance=instance, provider_id=provider_id))

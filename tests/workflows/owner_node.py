@@ -90,9 +90,8 @@ async def open_owner(
         store = await new_store(directory / "iarnet.db", clock)
         stack.push_async_callback(store.aclose)
         secret_store = EncryptedSecretStore(store.secrets, _KEY)
-        providers = ProviderRegistry(
-            node=name, owner=name, secrets=secret_store, docker=DockerOptions(devices=machine)
-        )
+        options = DockerOptions(devices=machine, list_endpoints=store.traffic.list_endpoint_addresses)
+        providers = ProviderRegistry(node=name, owner=name, secrets=secret_store, docker=options)
         stack.push_async_callback(providers.aclose)
         provider = await providers.discover_local_docker([url])
         assert provider

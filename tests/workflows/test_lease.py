@@ -26,7 +26,7 @@ from iarnet.models.instance import LogQuery, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.resources import MIB, Resources
-from iarnet.models.sharing import PeerLease
+from iarnet.models.sharing import PeerLease, PeerLeaseStatus
 from iarnet.models.variables import format_secret_reference
 from iarnet.providers.docker.borrowed_images import name_borrower_repository
 from tests.support.providers.docker_engine import IMAGE, engine_url
@@ -54,7 +54,7 @@ async def get_lease(node: OwnerNode) -> PeerLease:
     return lease
 
 
-async def wait_for_workflow(node: OwnerNode, lease: PeerLease) -> None:
+async def wait_for_workflow(node: OwnerNode, lease: PeerLease | PeerLeaseStatus) -> None:
     async with asyncio.timeout(90):
         await node.client.get_workflow_handle(lease.workflow_id).result()
 
@@ -217,7 +217,7 @@ async def test_renewals_add_nothing_to_the_history(client: Client, tmp_path: Pat
         for _ in range(200):
             await node.get_scope()
         (after,) = await node.leases.list_statuses()
-        assert after.expires_at == after.renewed_at + timedelta(hours=24)
+        assert after.expires_at is None
         assert after.renewed_at > before.renewed_at
         assert (await handle.describe()).history_length == length
 

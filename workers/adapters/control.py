@@ -11,6 +11,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.errors import to_deployment_failure
 from activities.options import SHARED_TASK_QUEUE
 from activities.reconcile import start_reconciliation
+from iarnet.data.backups.fence import is_fenced
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.adoption.context import ControlContext
@@ -23,7 +24,8 @@ from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest, ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
-from iarnet.models.sharing import Scope
+from iarnet.models.firewall import EgressPolicy
+from iarnet.models.sharing import Scope, SupervisedInstance
 from iarnet.models.traffic import Service
 from iarnet.providers.capabilities import require_host_ports
 from workers.adapters.local import LocalAdapters
@@ -155,10 +157,27 @@ class NodeControl:
     async def _lease_to_adopter(self, claim: ControlClaim, provider_id: str) -> None:
         scope = Scope(origin_id=claim.origin_id, provider_id=provider_id, is_local=True)
         entries = await self._store.ledger.list_leases(provider_id, claim.app)
-        await self._sharing.leases.convert(scope, claim, [entry for entry in entries if entry.state == "active"])
+        states = await self._store.firewall.list_states(claim.app, provider_id)
+        await self._sharing.leases.convert(
+            scope,
+            claim,
+            [entry for entry in entries if entry.state == "active"],
+            supervised=await self._list_supervised(claim.app, provider_id),
+            # Without exceptions, until the adopter has sent its own policy.
+            egress=EgressPolicy() if any(each.has_egress_filter for each in states) else None,
+        )
         for image in {each.image for each in await self._store.instances.list(claim.app, provider_id)}:
             with suppress(IarnetError):  # the adopter then sends or builds it
                 await self._sharing.leases.partitions.get(scope).provider.share_image(image)
+
+    async def _list_supervised(self, app: str, provider_id: str) -> dict[str, SupervisedInstance]:
+        found = {}
+        for instance in await self._store.instances.list(app, provider_id):
+            spec = await self._store.instances.get_spec(instance.name)
+            if spec and (supervised := SupervisedInstance.from_spec(spec, instance)):
+                is_stopped = bool(instance.storage_stop) or await is_fenced(self._store, app, instance.name)
+                found[instance.name] = supervised.model_copy(update={"is_stopped": is_stopped})
+        return found
 
     async def _wait_for_ports(self, services: Sequence[Service]) -> None:
         """Wait until Envoy has closed the listeners, or the adopter would find their host ports taken."""

@@ -94,7 +94,7 @@ async def open_local_adapters(
     network = NetworkHandle(will_start=role == "node")
     sources = create_source_store(settings, secrets, settings.workspace_dir, store)
     clusters = NodeClusters(settings, owner, secrets, environment.service_account)
-    docker = _build_docker_options(settings, secrets)
+    docker = _build_docker_options(settings, store, secrets)
     providers = ProviderRegistry(
         node=settings.node_name, owner=owner, secrets=secrets, docker=docker, factories={"kubernetes": clusters}
     )
@@ -145,7 +145,7 @@ async def open_local_adapters(
     )
 
 
-def _build_docker_options(settings: Settings, secrets: SecretStore) -> DockerOptions:
+def _build_docker_options(settings: Settings, store: SqlStore, secrets: SecretStore) -> DockerOptions:
     return DockerOptions(
         network_pool=settings.docker.network_pool,
         publish_address=settings.docker.publish_address,
@@ -156,6 +156,7 @@ def _build_docker_options(settings: Settings, secrets: SecretStore) -> DockerOpt
         gateway_image=get_gateway_image(settings),
         allowlist=HostAllowlist(settings.builds.allowed_hosts),
         credentials=RegistryCredentials(secrets).find,
+        list_endpoints=store.traffic.list_endpoint_addresses,
         egress=settings.egress,
         region=settings.agent.region,
         supported_models=settings.agent.supported_models,

@@ -5,6 +5,7 @@ from functools import partial
 from activities.adoption import AdoptionActivities
 from activities.groups import GroupActivities
 from activities.leases import LeaseActivities
+from iarnet.federation.sharing.supervisor import LeaseSupervisor
 from iarnet.federation.sharing.traffic import BorrowedGateways
 from iarnet.network.base import PeerMethods
 from workers.adapters.builds import register_build_methods
@@ -16,6 +17,9 @@ def wire_federation(node: NodeAdapters) -> Wiring:
     """Wire the lending of providers, groups and adoption."""
     sharing, exchange, standby = node.sharing, node.control.exchange, node.control.standby
     gateways = BorrowedGateways(sharing.scopes, node.store.traffic, node.gateways)
+    supervisor = LeaseSupervisor(
+        sharing.leases, sharing.controllers, standby, gateways.resume_endpoints, node.network.get_node_id
+    )
     return Wiring(
         node_local=[
             LeaseActivities(sharing.leases).check_lease,
@@ -23,7 +27,9 @@ def wire_federation(node: NodeAdapters) -> Wiring:
             AdoptionActivities(node.control.adoption).adopt_app,
         ],
         startup={"recovered": sharing.leases.recover},
-        controllers={"network": [exchange.controller, standby.controller, *node.groups.controllers]},
+        controllers={
+            "network": [*(each.controller for each in (exchange, standby, supervisor)), *node.groups.controllers]
+        },
         peer_methods=[
             *(each.register for each in (exchange, standby, gateways, node.groups)),
             partial(_offer_providers, node),

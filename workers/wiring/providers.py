@@ -24,12 +24,14 @@ def wire_providers(node: NodeAdapters) -> Wiring:
     logs = AppLogCollector(store, node.secrets, node.settings.logs.max_bytes)
     helpers = VolumeHelpers(store, providers, node.builder, node.owner, node.settings.volumes.helper_image)
     files = FileSaver(store, providers, helpers, node.settings.retention.to_policy(), clock)
+    confirm = node.control.standby.confirm_control
     instances = InstanceActivities(
-        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs, files
+        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs, files, confirm
     )
     locks = instances.removal_locks
+    require = partial(confirm, needs_majority=True)
     recovery = RecoveryActivities(
-        store, providers, node.builder, gateways, expect_events, locks, node.secrets, clock, node.firewall
+        store, providers, node.builder, gateways, expect_events, locks, node.secrets, clock, node.firewall, require
     )
     pauses = PauseActivities(store, providers, gateways, expect_events, locks, clock)
     reconciliation = ReconcileActivities(

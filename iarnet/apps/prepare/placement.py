@@ -17,7 +17,7 @@ from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.bindings import constrain_demand
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
 from iarnet.planning.dependency_graph import dependency_closure
-from iarnet.planning.failover import WaitingComponent, find_waiting_components, is_finished_job
+from iarnet.planning.failover import WaitingComponent, is_finished_job
 from iarnet.planning.firewall import list_required_kinds
 from iarnet.planning.resource_demands import placement_demand, without_own_reservations
 from iarnet.providers.base import ImageCatalog
@@ -97,14 +97,7 @@ class RevisionPlacer:
         """
         snapshot, revision, self._pins = self._snapshot, self._revision, pins or {}
         names = {c.name for c in revision.components if scope is None or c.name in scope}
-        revoked = {id for id, state in snapshot.states.items() if state.info.is_revoked}
-        found = find_waiting_components(
-            revision, snapshot.actual, snapshot.volumes, self._usable, snapshot.previous, revoked
-        )
-        if snapshot.takeover:
-            unlocated = snapshot.takeover.find_waiting(revision, snapshot.actual, snapshot.volumes)
-            found += [each for each in unlocated if all(each.component != other.component for other in found)]
-        waiting = [each for each in found if each.component in names]
+        waiting = [each for each in snapshot.list_waiting(revision, self._usable) if each.component in names]
         if not waiting or self._request.force:
             placement, notes = self._place(names, ())
             return PlacementResult(placement, scope, (*notes, *map(_describe_forced_replacement, waiting)))

@@ -17,7 +17,7 @@ from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_job_instance
 from iarnet.monitoring.waiting_components import load_takeover
-from iarnet.planning.failover import Takeover
+from iarnet.planning.failover import Takeover, WaitingComponent, find_waiting_components
 from iarnet.providers.base import Provider, Providers
 from iarnet.providers.egress_rules import is_preview
 from iarnet.scheduling.placement.aliases import list_provider_aliases
@@ -86,6 +86,13 @@ class AppStateSnapshot:
     def unreachable(self) -> set[str]:
         """IDs of the inactive providers on which the application has instances."""
         return {i.provider_id for i in self.actual} - self.active
+
+    def list_waiting(self, revision: Revision, usable: Collection[str]) -> list[WaitingComponent]:
+        """Return the components of a revision that must not start anywhere while only `usable` providers respond."""
+        revoked = {id for id, state in self.states.items() if state.info.is_revoked}
+        found = find_waiting_components(revision, self.actual, self.volumes, usable, self.previous, revoked)
+        unlocated = self.takeover.find_waiting(revision, self.actual, self.volumes) if self.takeover else []
+        return found + [each for each in unlocated if all(each.component != other.component for other in found)]
 
     def untouched_components(self, scope: Collection[str] | None) -> set[str]:
         """Return the components that have instances and are outside `scope`. None means all are in scope."""

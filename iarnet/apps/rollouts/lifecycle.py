@@ -65,7 +65,8 @@ def promote_rollout(rollout: Rollout, actor: str, now: datetime, *, force: bool 
         raise _build_status_error(rollout, "promoted", f"Check `iarnet deployments rollouts show -a {rollout.app}`.")
     if rollout.status == "progressing" and not force:
         message = f"Rollout {rollout.id} has not passed its analysis yet."
-        raise Conflict(message, where=rollout.id, hint="Wait for it, or skip the analysis with --force.")
+        hint = "Wait for it, or skip the analysis with --force. That abandons no data."
+        raise Conflict(message, where=rollout.id, hint=hint)
     return _switch(rollout, f"{'forced' if rollout.status == 'progressing' else 'approved'} by {actor}", now, actor)
 
 

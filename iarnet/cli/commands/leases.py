@@ -23,6 +23,9 @@ def list_leases(ctx: typer.Context) -> None:
         session.output.print_result(found, "No leases. No other member runs an application on this node.")
     else:
         session.output.print_table(_COLUMNS, map(_row, found["leases"]))
+        for lease in found["leases"]:
+            for name, problem in lease["restart_problems"].items():
+                session.output.print_note(f"{name} is not restarted. {problem}")
 
 
 def evict_lease(ctx: typer.Context, lease_id: _LeaseArgument, yes: YesOption = False) -> None:
@@ -57,11 +60,11 @@ def purge_lease(ctx: typer.Context, lease_id: _LeaseArgument, yes: YesOption = F
 
 
 def _row(lease: schemas.PeerLeaseStatus) -> tuple[str, ...]:
-    from iarnet.models.quantity import format_size
+    from iarnet.models.quantity import format_size, format_uptime
 
     volumes = "unknown" if lease["volumes"] is None else ", ".join(lease["volumes"]) or "none"
     return (
         *(lease["id"], lease["app"], lease["origin_name"], lease["scope"]["provider_id"], lease["state"]),
         *(str(len(lease["instances"])), format_size(lease["resources"]["memory_bytes"]), volumes),
-        f"{lease['renewed_at'][:19].replace('T', ' ')} UTC",
+        f"{format_uptime(lease['silent_s'])} ago",
     )

@@ -4941,6 +4941,8 @@ class PeerLeaseStatus(TypedDict):
     resources: Resources
     volumes: list[str] | None
     expires_at: str | None
+    silent_s: float
+    restart_problems: dict[str, str]
 
 
 @final

@@ -13,7 +13,8 @@ from pydantic import ValidationError
 from iarnet.errors import AlreadyExists, Forbidden, IarnetError, InvalidInput, NotFound
 from iarnet.federation.adoption.app_state import find_upload, pack_upload, read_app_state, read_credentials
 from iarnet.federation.adoption.context import ControlContext
-from iarnet.federation.adoption.records import sign_record, verify_record
+from iarnet.federation.adoption.records import sign_record, sign_sealed_record, verify_record
+from iarnet.federation.adoption.voters import update_restart_terms
 from iarnet.models.app import App
 from iarnet.models.control import (
     EXCHANGE_RECORD,
@@ -25,6 +26,7 @@ from iarnet.models.control import (
     ExchangeResponse,
     RecordList,
     RecordQuery,
+    Replacement,
 )
 from iarnet.models.network import Member
 from iarnet.network.base import PeerMethods, SealingCredentials
@@ -39,7 +41,7 @@ _CALL_TIMEOUT_S = 10.0
 _RETRY_DELAY_S = 2.0
 _MAX_CONCURRENT_CALLS = 16
 _MAX_LISTED_RECORDS = 2000
-# What one member can store on an admin node on which it has no leases.
+# What one member can store on a node on which it has no leases.
 _MAX_RECORDS_PER_ORIGIN, _MAX_CHARS_PER_ORIGIN = 256, 32 * 1024 * 1024
 
 log = structlog.get_logger()
@@ -176,6 +178,21 @@ class RecordExchange:
             if entry.claim.app == name:
                 await self.deliver(entry.claim.key)
 
+    async def add_replacements(self, key: tuple[str, str], added: Collection[Replacement]) -> ControlClaim | None:
+        """Sign an application's record again with more replacements, and return its claim if this node controls it.
+
+        The state stays as it is, because a change is running.
+        """
+        async with self._context.table.lock:
+            if (entry := self._context.table.find(key)) is None or entry.role != "controller":
+                return None
+            newest = {(each.component, each.node_id): each for each in (*entry.claim.replacements, *added)}
+            changes = {"replacements": tuple(newest.values()), "version": self._next_version(entry.claim)}
+            claim = entry.claim.model_copy(update=changes)
+            record = sign_sealed_record(self._require_credentials(), claim, entry.record.sealed_state)
+            await self._context.table.save(entry.model_copy(update={"record": record}))
+            return record.claim
+
     @property
     def controller(self) -> Controller:
         """The controller that publishes changes and resumes interrupted work."""
@@ -274,12 +291,9 @@ class RecordExchange:
                 await self._publish_deletion(credentials, entry)
             return
         publication = self._publications.setdefault(claim.key, _Publication())
-        if (
-            entry
-            and not claim.is_deleted
-            and publication.state
-            and _omit_load(state) == _omit_load(publication.state)
-        ):
+        claim = update_restart_terms(claim, state, self._context.host.list_peers())
+        is_same_state = publication.state and _omit_load(state) == _omit_load(publication.state)
+        if entry and is_same_state and claim == entry.claim and not claim.is_deleted:
             return
         witness_ids = tuple(each.id for each in state.revision.witnesses)
         claim = claim.model_copy(
@@ -295,9 +309,7 @@ class RecordExchange:
         except IarnetError as error:
             log.warning("application cannot be adopted", app=app.name, problem=error.message)
             record = sign_record(credentials, claim, None)
-        owners = {*(provider.node_id for provider in state.providers), *witness_ids, *audience.admin_ids} - {
-            member.id
-        }
+        owners = {*(each.node_id for each in state.providers), *claim.voter_ids, *audience.admin_ids} - {member.id}
         entry = entry or ControlEntry(record=record, role="controller", is_origin=True)
         holders = tuple(sorted({*entry.holders, *owners}))
         await self._context.table.save(entry.model_copy(update={"record": record, "holders": holders}))
@@ -422,12 +434,13 @@ class RecordExchange:
     async def _is_holder(self, record: ControlRecord) -> bool:
         """Return whether this node keeps the record of an application that was never adopted.
 
-        Anybody can be an origin, so a record without leases is kept only by an admin node, and within limits.
+        Anybody can be an origin, so a record without leases is kept only within limits: by an admin node, or for
+        its replacements. An owner may ask any node that was once a voter about those.
         """
         claim, credentials = record.claim, self._context.host.get_credentials()
         if await self._context.leases.list_app_leases(*claim.key):
             return True
-        if not (credentials and credentials.member.admin):
+        if not (claim.replacements or (credentials and credentials.member.admin)):
             return False
         same_origin = (each for each in self._context.table.list_entries() if each.claim.origin_id == claim.origin_id)
         sizes = [len(each.record.sealed_state) for each in same_origin if each.claim.app != claim.app]

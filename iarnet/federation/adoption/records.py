@@ -22,6 +22,11 @@ def sign_record(credentials: SealingCredentials, claim: ControlClaim, state: App
     if len(sealed) > MAX_SEALED_CHARS:
         message = f"The state of {claim.app} is too large to be kept by its owners, so it cannot be adopted."
         raise PayloadTooLarge(message, where=claim.app, hint="Make its files, variables and code edits smaller.")
+    return sign_sealed_record(credentials, claim, sealed)
+
+
+def sign_sealed_record(credentials: SealingCredentials, claim: ControlClaim, sealed: str) -> ControlRecord:
+    """Sign a claim with the digest of a state that its controller has already sealed."""
     claim = claim.model_copy(update={"state_digest": _hash(sealed)})
     return ControlRecord(
         claim=claim,

@@ -1,11 +1,12 @@
 """Automatic adoption by a standby, and the majority of witnesses that a controller needs (decision 0296).
 
 The majority only avoids needless takeovers and repeated jobs. Safety comes from the owners, which refuse old epochs.
+The same call tells an owner that has rebooted about forced replacements (decision 0299).
 """
 
 import asyncio
 from collections.abc import AsyncGenerator, Collection, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from functools import partial
 
 from pydantic import ValidationError
@@ -16,7 +17,7 @@ from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.returning_members import can_use_member
 from iarnet.models.app import AppEvent
-from iarnet.models.control import ASK_WITNESS, ControlClaim, ControlEntry, WitnessQuery, WitnessReply
+from iarnet.models.control import ASK_WITNESS, ControlClaim, ControlEntry, Replacement, WitnessQuery, WitnessReply
 from iarnet.models.network import LIVE_STATUSES, Member, NodeInfo, Peer
 from iarnet.network.base import PeerMethods
 from iarnet.runtime.controllers import Controller, KeyedPass
@@ -26,6 +27,7 @@ GRACE_S = 15.0
 """How long a controller must be lost before its first standby adopts. A restart of its node takes less."""
 
 _CALL_TIMEOUT_S = 5.0
+_RECORD_TIMEOUT_S = 3.0
 _RETRY_S = 2.0
 _PROVIDER_WAIT_S = 30.0
 _REVIEW_INTERVAL_S = 30.0
@@ -42,6 +44,8 @@ class StandbyService:
         self._lost_at: dict[tuple[str, str], float] = {}
         self._failures: dict[tuple[str, str], str] = {}
         self._alive: set[str] = set()
+        self._asked: set[tuple[str, str]] = set()
+        self._confirmed: set[tuple[str, str]] = set()
         self._returned_at: dict[str, float] = {}
 
     def register(self, methods: PeerMethods) -> None:
@@ -69,9 +73,10 @@ class StandbyService:
         if entry and is_from_controller and query.checks_standby:
             refusal = await self._find_refusal(entry)
         reply = WitnessReply(
-            sees_controller=self._is_running(query.controller_id),
+            sees_controller=self.is_running(query.controller_id),
             adoption=entry.record.omit_state() if entry and entry.claim.epoch else None,
             refusal=refusal,
+            replacements=entry.claim.replacements if entry else (),
         )
         return reply.model_dump_json().encode()
 
@@ -83,14 +88,70 @@ class StandbyService:
         Raises:
             Conflict: Too few witnesses answer, or another node has adopted the application.
         """
-        entries = (each for each in self._context.table.list_entries() if each.claim.app == app)
-        claim = next((each.claim for each in entries if each.role == "controller" and each.claim.witness_ids), None)
-        if claim and not claim.is_deleted and not await self._has_majority(claim, sees_controller=None):
-            raise Conflict(
-                f"This node reaches no majority of the witnesses of {app}, so its standby may have adopted it.",
-                where=app,
-                hint="See `iarnet network peers ls`. Automatic changes continue once a majority is connected.",
-            )
+        claim = self._find_own_claim(app)
+        if not (claim and claim.witness_ids):
+            await self.confirm_control(app)
+        elif not await self._has_majority(claim, sees_controller=None):
+            raise _build_minority_error(app)
+
+    async def confirm_control(self, app: str, owner_id: str = "", *, needs_majority: bool = False) -> None:
+        """Check, once after this node's start, that no other node has adopted an application in the meantime.
+
+        Args:
+            owner_id: The owner of the provider in question. Only this node's own need the check, because other owners
+                refuse a former controller themselves.
+            needs_majority: Require a majority of the witnesses, if there are any. Otherwise silence is consent.
+
+        Raises:
+            Conflict: Another node has adopted the application, or may have.
+        """
+        claim = self._find_own_claim(app)
+        if claim is None or claim.key in self._confirmed or owner_id not in ("", claim.controller_id):
+            return
+        await self._context.host.wait_for_network()
+        if needs_majority and claim.witness_ids:
+            if not await self._has_majority(claim, sees_controller=None):
+                raise _build_minority_error(app)
+        elif claim.key not in self._asked and (entry := self._context.table.find(claim.key)):
+            async with aclosing(self._ask(claim, entry.holders, timeout_s=_RECORD_TIMEOUT_S)) as replies:
+                async for _, reply in replies:
+                    if await self._learn_adoption(claim, reply):
+                        hint = "Manage it on that node."
+                        raise Conflict(f"Another node has adopted {app}.", where=app, hint=hint)
+            self._asked.add(claim.key)
+
+    async def list_replacements(self, claim: ControlClaim) -> list[Replacement] | None:
+        """Return the forced replacements that the controller or a majority knows of; None if neither answers."""
+        found: list[Replacement] = []
+        answered: set[str] = set()
+        async with aclosing(self._ask(claim, {claim.controller_id, *claim.voter_ids})) as replies:
+            async for id, reply in replies:
+                if await self._learn_adoption(claim, reply):
+                    return None
+                found += reply.replacements
+                answered.add(id)
+                if id == claim.controller_id or _is_majority(answered, claim.voter_ids):
+                    return found
+        return None
+
+    async def record_replacements(self, app: str, replacements: Collection[Replacement]) -> bool:
+        """Tell an application's voters about forced replacements, and return whether no reboot can undo them."""
+        if (claim := self._find_own_claim(app)) is None:
+            return True  # without a record, an owner restarts nothing after a reboot
+        if (claim := await self._exchange.add_replacements(claim.key, replacements)) is None:
+            return False
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_RECORD_TIMEOUT_S):
+                await self._exchange.deliver(claim.key)
+        replies = self._ask(claim, [*filter(self.is_running, claim.voter_ids)], timeout_s=_RECORD_TIMEOUT_S)
+        informed = {id async for id, reply in replies if {*replacements} <= {*reply.replacements}}
+        # Without witnesses, a former controller that reaches nobody starts its own instances.
+        return _is_majority(informed, claim.voter_ids) and bool(claim.witness_ids or not claim.epoch)
+
+    def is_running(self, node_id: str) -> bool:
+        """Return whether gossip lists a member as running."""
+        members = self.list_members() or self._context.host.list_peers()
+        return any(peer.info.id == node_id and peer.status in LIVE_STATUSES for peer in members)
 
     @property
     def controller(self) -> Controller:
@@ -120,7 +181,7 @@ class StandbyService:
             if entry.role == "controller":
                 # A change of the key starts the pass anew.
                 passes[f"check {name} {claim.version} {standbys}"] = partial(self._check_standbys, claim, standbys)
-            elif members[0].info.id in standbys and not self._is_running(claim.controller_id):
+            elif members[0].info.id in standbys and not self.is_running(claim.controller_id):
                 lost.add(claim.key)
                 passes[f"adopt {name} {claim.epoch}"] = partial(self._take_over, claim)
         self._lost_at = {key: self._lost_at.get(key, loop_time()) for key in lost}
@@ -145,6 +206,8 @@ class StandbyService:
 
     async def _check_standbys(self, claim: ControlClaim, standbys: Collection[str]) -> float:
         """Store which of the running standbys could adopt the application, and why the others could not."""
+        if claim.key not in self._confirmed:  # now, so that a later partition does not keep a singleton from healing
+            await self._has_majority(claim, sees_controller=None)
         found = {id: reply.refusal async for id, reply in self._ask(claim, standbys, checks_standby=True)}
         async with self._context.table.lock:
             entry = self._context.table.find(claim.key)
@@ -190,20 +253,32 @@ class StandbyService:
 
     async def _has_majority(self, claim: ControlClaim, *, sees_controller: bool | None) -> bool:
         """Return whether most witnesses answer, with this opinion if one is given, and none knows of an adoption."""
-        votes, witnesses = 0, [id for id in claim.witness_ids if self._is_running(id)]
+        votes, witnesses = 0, [id for id in claim.witness_ids if self.is_running(id)]
         async with aclosing(self._ask(claim, witnesses)) as replies:
             async for _, reply in replies:
-                newer = reply.adoption
-                if newer and newer.claim.key == claim.key and newer.claim.epoch > claim.epoch:
-                    await self._exchange.accept(newer)
+                if await self._learn_adoption(claim, reply):
                     return False
                 votes += sees_controller in (None, reply.sees_controller)
                 if votes > len(claim.witness_ids) / 2:
+                    self._confirmed.add(claim.key)
                     return True
         return False
 
+    async def _learn_adoption(self, claim: ControlClaim, reply: WitnessReply) -> bool:
+        """Accept the record in a reply if it is that of a later adoption, and return whether it is."""
+        newer = reply.adoption
+        if newer is None or newer.claim.key != claim.key or newer.claim.epoch <= claim.epoch:
+            return False
+        await self._exchange.accept(newer)
+        return True
+
     async def _ask(
-        self, claim: ControlClaim, node_ids: Collection[str], *, checks_standby: bool = False
+        self,
+        claim: ControlClaim,
+        node_ids: Collection[str],
+        *,
+        checks_standby: bool = False,
+        timeout_s: float = _CALL_TIMEOUT_S,
     ) -> AsyncGenerator[tuple[str, WitnessReply], None]:
         """Yield the replies of members as they arrive. One that fails is left out."""
         query = WitnessQuery(
@@ -213,7 +288,7 @@ class StandbyService:
         async def ask(id: str) -> tuple[str, WitnessReply | None]:
             try:
                 payload = query.model_dump_json().encode()
-                reply = await self._context.calls.call(id, ASK_WITNESS, payload, timeout_s=_CALL_TIMEOUT_S)
+                reply = await self._context.calls.call(id, ASK_WITNESS, payload, timeout_s=timeout_s)
                 return id, WitnessReply.model_validate_json(reply)
             except (IarnetError, ValidationError):
                 return id, None
@@ -235,8 +310,21 @@ class StandbyService:
             event = AppEvent(time=self._context.clock(), app="", kind="adoption.failed", message=message)
             await self._context.store.events.add(event)
 
-    def _is_running(self, node_id: str) -> bool:
-        return any(peer.info.id == node_id and peer.status in LIVE_STATUSES for peer in self.list_members())
+    def _find_own_claim(self, app: str) -> ControlClaim | None:
+        entries = (each for each in self._context.table.list_entries() if each.claim.app == app)
+        return next((each.claim for each in entries if each.role == "controller" and not each.claim.is_deleted), None)
+
+
+def _is_majority(node_ids: Collection[str], voter_ids: Collection[str]) -> bool:
+    return len({*node_ids} & {*voter_ids}) > len(voter_ids) / 2
+
+
+def _build_minority_error(app: str) -> Conflict:
+    return Conflict(
+        f"This node reaches no majority of the witnesses of {app}, so its standby may have adopted it.",
+        where=app,
+        hint="See `iarnet network peers ls`. Automatic changes continue once a majority is connected.",
+    )
 
 
 def _list_standbys(claim: ControlClaim, members: Sequence[Peer]) -> list[str]:

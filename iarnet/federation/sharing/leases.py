@@ -6,9 +6,10 @@ the only code that cleans up, so an interrupted cleanup is always resumed.
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import datetime, timedelta
+from math import inf
 from weakref import WeakValueDictionary
 
 from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound, ProviderRefused, StoreUnavailable
@@ -20,6 +21,7 @@ from iarnet.federation.sharing.tasks import free_exited_task
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
 from iarnet.models.control import ControlClaim
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.network import Member
@@ -27,14 +29,16 @@ from iarnet.models.preemption import Preemption
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import (
     RESERVATION_S,
+    TASK_RETENTION_S,
     PeerLease,
     PeerLeaseState,
     PeerLeaseStatus,
     Scope,
     SharingPolicy,
+    SupervisedInstance,
 )
 from iarnet.models.workload import TASK_APP, is_task_app
-from iarnet.runtime.local_health import get_slowdown
+from iarnet.runtime.local_health import get_slowdown, loop_time
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 
@@ -43,6 +47,7 @@ LeaseHook = Callable[[PeerLease], Awaitable[None]]
 _MAX_RENEWAL_INTERVAL_S = 60.0
 _RESTART_GRACE_S = 300.0
 _IMAGE_RETENTION_S = 3600.0
+_REVIEW_INTERVAL = timedelta(days=1)
 _IDLE_WAIT_S = 30.0
 _EVICTION_WAIT_S = 25.0
 _VOLUME_LISTING_TIMEOUT_S = 5.0
@@ -58,6 +63,7 @@ class LeaseService:
     Attributes:
         cleanup_hooks: Idempotent functions that remove what else was created for a lease, such as listeners. They run
             before its instances or its network are removed, and again if the cleanup is repeated.
+        restart_problems: Why exited instances are not restarted without their controller, by lease ID and name.
     """
 
     def __init__(
@@ -75,6 +81,7 @@ class LeaseService:
         self.accounting = PeerAccounting(store, policy, clock, on_release)
         self.preemption = PeerPreemption(store, self.accounting, partitions, policy, clock)
         self.cleanup_hooks: list[LeaseHook] = []
+        self.restart_problems: dict[str, dict[str, str]] = {}
         self._store = store
         self._secrets = secrets
         self._clock = clock
@@ -85,6 +92,7 @@ class LeaseService:
         self._operation_ended = asyncio.Event()
         self._watched: set[str] = set()
         self._contacts: dict[tuple[Scope, str], datetime] = {}
+        self._heard_at: dict[tuple[Scope, str], float] = {}
         self._stored_contacts: dict[tuple[Scope, str], datetime] = {}
         self._cleaned_up = asyncio.Condition()
 
@@ -92,11 +100,16 @@ class LeaseService:
         """Note contact from a scope's controller. It is stored at most once a minute, and no workflow is involved."""
         key = (scope, controller_id)
         now = self._contacts[key] = self._clock()
-        interval = timedelta(seconds=min(_MAX_RENEWAL_INTERVAL_S, self.policy.abandon_after_s / 10))
+        self._heard_at[key] = loop_time()
+        interval = timedelta(seconds=min(_MAX_RENEWAL_INTERVAL_S, (self.policy.abandon_after_s or inf) / 10))
         if key not in self._stored_contacts or abs(now - self._stored_contacts[key]) >= interval:
             self._stored_contacts[key] = now
             with suppress(StoreUnavailable):  # the next renewal is stored instead
                 await self._store.peer_leases.renew(scope, now, controller_id)
+
+    def measure_silence_s(self, lease: PeerLease) -> float:
+        """Return the seconds since a lease's controller last called, or else since this was first asked."""
+        return loop_time() - self._heard_at.setdefault((lease.scope, lease.controller_id), loop_time())
 
     @asynccontextmanager
     async def hold(
@@ -147,12 +160,31 @@ class LeaseService:
             return None
         return None if instance.finished_at and instance.finished_at < entry.preemption.time else entry.preemption
 
-    async def activate(self, lease_id: str, epoch: int) -> None:
+    async def find(self, lease_id: str) -> PeerLease | None:
+        """Return a lease, or None."""
+        return await self._store.peer_leases.find(lease_id)
+
+    async def activate(self, lease_id: str, epoch: int, supervised: Mapping[str, SupervisedInstance] = {}) -> None:
         """Record that an instance of a lease exists, or a listener that another application uses."""
         async with self._lock(lease_id):
             lease = await self._store.peer_leases.find(lease_id)
-            if lease and lease.is_open and (lease.state == "reserved" or lease.epoch < epoch):
-                await self._save(lease, state="active", epoch=max(epoch, lease.epoch))
+            if lease and lease.is_open and (lease.state == "reserved" or lease.epoch < epoch or supervised):
+                merged = {**lease.supervised, **supervised}
+                await self._save(lease, state="active", epoch=max(epoch, lease.epoch), supervised=merged)
+
+    async def record_stop(self, scope: Scope, name: str, *, is_stopped: bool = True) -> None:
+        """Record that an instance must stay stopped or, without `is_stopped`, that it should run again."""
+        await self._change_supervised(scope, name, lambda each: each.model_copy(update={"is_stopped": is_stopped}))
+
+    async def record_removal(self, scope: Scope, name: str) -> None:
+        """Stop supervising an instance. An engine that loses power may bring a removed container back."""
+        await self._change_supervised(scope, name, lambda _: None)
+
+    async def record_egress(self, lease_id: str, policy: EgressPolicy | None) -> None:
+        """Record the egress policy of a lease's network."""
+        async with self._lock(lease_id):
+            if (lease := await self._store.peer_leases.find(lease_id)) and lease.is_open and lease.egress != policy:
+                await self._save(lease, egress=policy)
 
     async def release_if_unused(self, lease_id: str) -> None:
         """End a lease whose controller has removed its network, unless it still has instances."""
@@ -176,7 +208,7 @@ class LeaseService:
         partition = self.partitions.get(scope)
 
         async def remove_images() -> None:
-            await asyncio.sleep(min(_IMAGE_RETENTION_S, self.policy.abandon_after_s))
+            await asyncio.sleep(min(_IMAGE_RETENTION_S, self.policy.abandon_after_s or inf))
             with suppress(IarnetError):  # the end of the scope's next lease removes them instead
                 if not any(each.is_open for each in await self.list_scope(scope)):
                     await partition.provider.remove_images()
@@ -208,11 +240,19 @@ class LeaseService:
                     await self._end(lease, "released", "was deleted by its controller")
                 elif lease and lease.is_open:
                     await self._save(lease, controller_id=claim.controller_id, renewed_at=self._clock())
-                    await self._add_event(lease, "adopted", f"was adopted by node {claim.controller_name}")
+                    await self.add_event(lease, "adopted", f"was adopted by node {claim.controller_name}")
             if claim.is_deleted:
                 await self._notify(found)
 
-    async def convert(self, scope: Scope, claim: ControlClaim, entries: Sequence[Lease]) -> None:
+    async def convert(
+        self,
+        scope: Scope,
+        claim: ControlClaim,
+        entries: Sequence[Lease],
+        *,
+        supervised: Mapping[str, SupervisedInstance],
+        egress: EgressPolicy | None,
+    ) -> None:
         """Lease one of this node's own applications, whose ledger has `entries`, to its adopter. Idempotent."""
         now = self._clock()
         lease = PeerLease(
@@ -224,6 +264,8 @@ class LeaseService:
             state="active",
             created_at=now,
             renewed_at=now,
+            supervised=dict(supervised),
+            egress=egress,
         )
         async with self._lock(lease.id):
             await self.accounting.copy_entries(lease, entries)
@@ -256,7 +298,9 @@ class LeaseService:
             partition = self.partitions.get(lease.scope)
             if lease.is_open:
                 lease = await self._settle(lease, partition)
-                if self._clock() < (deadline := self._get_deadline(lease)):
+                if (deadline := self._get_deadline(lease)) is None:
+                    return self._clock() + _REVIEW_INTERVAL
+                if self._clock() < deadline:
                     return deadline
                 if lease.state == "reserved" and (held := await self.accounting.list_allocations(lease)):
                     # The borrower may release them earlier, which is not signaled.
@@ -269,7 +313,7 @@ class LeaseService:
 
     async def recover(self) -> None:
         """Have each lease checked, because the previous process may have died in the middle of an operation."""
-        for lease in await self._list_own():
+        for lease in await self.list_own():
             if not lease.is_cleaned_up:
                 await self._notify(lease)
 
@@ -292,7 +336,7 @@ class LeaseService:
 
     async def list_statuses(self) -> list[PeerLeaseStatus]:
         """Describe the leases on this node's providers."""
-        return list(await asyncio.gather(*map(self._describe, await self._list_own())))
+        return list(await asyncio.gather(*map(self._describe, await self.list_own())))
 
     async def evict(self, lease_id: str, actor: str) -> PeerLeaseStatus:
         """End a lease and refuse its application from now on. Wait up to 25 s for the cleanup. Raises `NotFound`."""
@@ -317,7 +361,7 @@ class LeaseService:
                     f"Lease {lease_id} was not evicted.", where=lease_id, hint="See `iarnet network leases ls`."
                 )
             await self._save(lease, state="released")
-            await self._add_event(lease, "readmitted", "may be deployed again", actor)
+            await self.add_event(lease, "readmitted", "may be deployed again", actor)
         await self._notify(lease)
 
     async def delete_volumes(self, lease_id: str, actor: str) -> None:
@@ -329,16 +373,35 @@ class LeaseService:
             for volume in volumes:
                 await partition.remove_object(volume)
             if volumes:
-                await self._add_event(lease, "volumes_deleted", f"had {len(volumes)} volumes deleted", actor)
+                await self.add_event(lease, "volumes_deleted", f"had {len(volumes)} volumes deleted", actor)
             if lease.state != "evicted":
                 await self._forget(lease)
+
+    async def list_own(self) -> list[PeerLease]:
+        """Return the leases, except those of other nodes that share the store."""
+        states = await self._store.providers.list_states()
+        foreign = {state.info.id for state in states if state.info.home != self.policy.node}
+        return [lease for lease in await self._store.peer_leases.list() if lease.scope.provider_id not in foreign]
+
+    async def add_event(self, lease: PeerLease, kind: str, what: str, actor: str = SYSTEM_ACTOR) -> None:
+        """Add the node's event `lease.{kind}`. `what` completes a sentence about the application."""
+        await self._store.events.add(
+            AppEvent(
+                time=self._clock(),
+                app="",
+                kind=f"lease.{kind}",
+                actor=actor,
+                message=f"{lease.app} of node {lease.origin_name} on {lease.scope.provider_id} {what}.",
+                data={"node": self.policy.node, "lease": lease.id, "origin_id": lease.scope.origin_id},
+            )
+        )
 
     async def _open(self, scope: Scope, controller: Member, app: str, origin_name: str) -> PeerLease:
         async with self._lock(f"origin {scope.origin_id}"):
             lease = await self._build_lease(scope, controller, app, origin_name)
             self._watched.discard(lease.id)
             await self._store.peer_leases.save(lease)
-        await self._add_event(lease, "granted", "was granted a lease")
+        await self.add_event(lease, "granted", "was granted a lease")
         return lease
 
     async def _build_lease(self, scope: Scope, controller: Member, app: str, origin_name: str) -> PeerLease:
@@ -360,6 +423,16 @@ class LeaseService:
             created_at=now,
             renewed_at=now,
         )
+
+    async def _change_supervised(
+        self, scope: Scope, name: str, change: Callable[[SupervisedInstance], SupervisedInstance | None]
+    ) -> None:
+        for id in [each.id for each in await self.list_scope(scope) if each.is_open and name in each.supervised]:
+            async with self._lock(id):
+                lease = await self._store.peer_leases.find(id)
+                if lease and (before := lease.supervised.get(name)) and (after := change(before)) != before:
+                    others = {key: each for key, each in lease.supervised.items() if key != name}
+                    await self._save(lease, supervised=others | ({name: after} if after else {}))
 
     async def _wait_until_idle(self, lease_id: str) -> None:
         """Wait a while for a lease's operations to end. Retrying in the workflow would lengthen its history."""
@@ -388,11 +461,13 @@ class LeaseService:
     def _get_contact(self, lease: PeerLease) -> datetime:
         return max(lease.renewed_at, self._contacts.get((lease.scope, lease.controller_id), lease.renewed_at))
 
-    def _get_deadline(self, lease: PeerLease) -> datetime:
-        """Return when an open lease ends. After a restart of this node, the controller gets time to reconnect."""
-        limit_s = self.policy.abandon_after_s
+    def _get_deadline(self, lease: PeerLease) -> datetime | None:
+        """Return when an open lease ends, if ever. After a restart of this node, the controller gets some time."""
+        limit_s = self.policy.abandon_after_s or (TASK_RETENTION_S if is_task_app(lease.app) else None)
         if lease.state == "reserved":
-            limit_s = min(limit_s, RESERVATION_S)
+            limit_s = min(limit_s or inf, RESERVATION_S)
+        if limit_s is None:
+            return None
         grace = timedelta(seconds=min(limit_s, _RESTART_GRACE_S))
         deadline = max(self._get_contact(lease) + timedelta(seconds=limit_s), self._started_at + grace)
         # An overloaded owner may be the reason why its borrower's calls have not arrived.
@@ -400,7 +475,7 @@ class LeaseService:
 
     async def _end(self, lease: PeerLease, state: PeerLeaseState, what: str, actor: str = SYSTEM_ACTOR) -> PeerLease:
         lease = await self._save(lease, state=state)
-        await self._add_event(lease, state, what, actor)
+        await self.add_event(lease, state, what, actor)
         return lease
 
     async def _clean_up(self, lease: PeerLease, partition: Partition) -> None:
@@ -417,7 +492,7 @@ class LeaseService:
                 if lease.state == "evicted" or not is_task_app(lease.app):
                     await partition.provider.remove_images(keep_pending=lease.state == "released")
                 self.schedule_image_cleanup(lease.scope)
-            lease = await self._save(lease, is_cleaned_up=True)
+            lease = await self._save(lease, is_cleaned_up=True, supervised={}, egress=None)
             async with self._cleaned_up:
                 self._cleaned_up.notify_all()
         # The volumes of a local scope are this node's own again.
@@ -434,12 +509,6 @@ class LeaseService:
     async def _is_provider_removed(self, lease: PeerLease) -> bool:
         return all(s.info.id != lease.scope.provider_id for s in await self._store.providers.list_states())
 
-    async def _list_own(self) -> list[PeerLease]:
-        """Return the leases, except those of other nodes that share the store."""
-        states = await self._store.providers.list_states()
-        foreign = {state.info.id for state in states if state.info.home != self.policy.node}
-        return [lease for lease in await self._store.peer_leases.list() if lease.scope.provider_id not in foreign]
-
     async def _describe(self, lease: PeerLease) -> PeerLeaseStatus:
         entries = await self.accounting.list_entries(lease)
         volumes = None
@@ -447,16 +516,19 @@ class LeaseService:
             async with asyncio.timeout(_VOLUME_LISTING_TIMEOUT_S):
                 found = await self.partitions.get(lease.scope).list_data(lease.app)
             volumes = tuple(sorted(each.name for each in found))
+        terms, contact = {k: v for k, v in lease if k in PeerLeaseStatus.model_fields}, self._get_contact(lease)
         return PeerLeaseStatus(
-            **dict(lease) | {"renewed_at": self._get_contact(lease)},
+            **terms | {"renewed_at": contact},
+            silent_s=max(0.0, (self._clock() - contact).total_seconds()),
             instances=tuple(entry.instance for entry in entries),
             resources=sum_resources(entries),
             volumes=volumes,
+            restart_problems=self.restart_problems.get(lease.id, {}),
             expires_at=self._get_deadline(lease) if lease.is_open else None,
         )
 
     async def _require(self, lease_id: str) -> PeerLease:
-        if lease := next((each for each in await self._list_own() if each.id == lease_id), None):
+        if lease := next((each for each in await self.list_own() if each.id == lease_id), None):
             return lease
         raise NotFound(
             f"Lease {lease_id!r} not found.", where=lease_id, hint="List leases with `iarnet network leases ls`."
@@ -484,18 +556,6 @@ class LeaseService:
         lease = lease.model_copy(update={"renewed_at": self._get_contact(lease), **changes})
         await self._store.peer_leases.save(lease)
         return lease
-
-    async def _add_event(self, lease: PeerLease, kind: str, what: str, actor: str = SYSTEM_ACTOR) -> None:
-        await self._store.events.add(
-            AppEvent(
-                time=self._clock(),
-                app="",
-                kind=f"lease.{kind}",
-                actor=actor,
-                message=f"{lease.app} of node {lease.origin_name} on {lease.scope.provider_id} {what}.",
-                data={"node": self.policy.node, "lease": lease.id, "origin_id": lease.scope.origin_id},
-            )
-        )
 
     def _lock(self, name: str) -> asyncio.Lock:
         return self._locks.setdefault(name, asyncio.Lock())

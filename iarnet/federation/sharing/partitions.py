@@ -32,6 +32,7 @@ class Partition:
         image_cleanup: The task that will remove the scope's images if it has no lease by then.
         transfer_slots: See `ProviderScope.transfer_slots`.
         storage_stops: The instances that were killed for filling the disk. The borrower stores what it reads here.
+        seen_running: The instances that have run since this node started. Others may have been replaced meanwhile.
     """
 
     owner: str
@@ -42,6 +43,7 @@ class Partition:
     image_cleanup: asyncio.Task[None] | None = None
     transfer_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(_CONCURRENT_TRANSFERS))
     storage_stops: dict[str, Instance] = field(default_factory=dict)
+    seen_running: set[str] = field(default_factory=set)
     _locks: WeakValueDictionary[str, asyncio.Lock] = field(default_factory=WeakValueDictionary)
 
     def lock(self, instance: str) -> asyncio.Lock:

@@ -34,7 +34,7 @@ from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.retention import StoredImage
-from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, split_remote_id
+from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, SupervisedInstance, split_remote_id
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.models.written_files import FileQuery, FileScan
@@ -275,7 +275,9 @@ class MemberScope:
                     if inputs:
                         await partition.remove_instance(spec.app, spec.name)
                 raise
-            await self.leases.activate(lease.id, spec.epoch)
+            if supervised := SupervisedInstance.from_spec(spec, instance):
+                partition.seen_running.add(spec.name)
+            await self.leases.activate(lease.id, spec.epoch, {spec.name: supervised} if supervised else {})
             return instance
 
     async def _require_network_slot(self, spec: InstanceSpec) -> None:
@@ -366,7 +368,9 @@ class ScopedProvider:
 
     async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
         """Replace the filter of one of the scope's networks. A filter only drops packets, so any policy is safe."""
-        await require_egress_control(self._provider).restrict_egress(_require_app_name(app), policy)
+        async with self._partition.lock(f"egress {_require_app_name(app)}"):
+            await require_egress_control(self._provider).restrict_egress(app, policy)
+            await self._leases.record_egress(self._scope.scope.derive_lease_id(app), policy)
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Remove one of the scope's instances, and release its resources."""
@@ -404,7 +408,10 @@ class ScopedProvider:
         """Scan one of the scope's instances."""
         _require_epoch(query.stop_epoch or 0)
         async with self._partition.lock(_require_instance_name(name)):
-            return await require_written_files(self._provider).scan_files(name, query)
+            scan = await require_written_files(self._provider).scan_files(name, query)
+            if query.stop_epoch is not None:
+                await self._leases.record_stop(self._scope.scope, name)
+            return scan
 
     def export_files(self, name: str, include: tuple[str, ...] = ()) -> AsyncGenerator[bytes, None]:
         """Stream the written files of one of the scope's instances."""
@@ -419,9 +426,11 @@ class ScopedProvider:
         return require_task_files(self._provider).export_outputs(_require_instance_name(name))
 
     async def stop(self, name: str) -> bool:
-        """Stop one of the scope's instances. It keeps its resources, so that it can be restarted."""
+        """Stop one of the scope's instances. It keeps its resources, so that the borrower can restart it."""
         async with self._partition.lock(_require_instance_name(name)):
-            return await self._provider.stop(name)
+            was_killed = await self._provider.stop(name)
+            await self._leases.record_stop(self._scope.scope, name)
+            return was_killed
 
     async def freeze(self, name: str, duration_s: float) -> bool:
         """Freeze or thaw one of the scope's instances."""
@@ -432,6 +441,9 @@ class ScopedProvider:
         async with self._partition.lock(_require_instance_name(name)):
             if (found := await self._provider.inspect(name)) and is_task_app(found.app):
                 self._scope.refuse(Refusal("", "restarting a task"))
+            if found:  # first, because a start fails while the host shuts down
+                await self._leases.record_stop(self._scope.scope, name, is_stopped=False)
+                self._partition.seen_running.add(name)
             return await self._provider.restart(name)
 
     async def inspect(self, name: str) -> Instance | None:
@@ -539,6 +551,8 @@ class ScopedProvider:
     async def _release_resources(self, name: str, app: str | None) -> None:
         """Release what an instance held. Its application is unknown if it was already gone."""
         self._partition.storage_stops.pop(name, None)
+        self._partition.seen_running.discard(name)
+        await self._leases.record_removal(self._scope.scope, name)
         for lease in await self._leases.list_scope(self._scope.scope):
             if app in (None, lease.app):
                 await self._leases.accounting.release(lease, [name])

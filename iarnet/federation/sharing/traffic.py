@@ -5,7 +5,7 @@ other app, and whatever has that prefix may be shown to its borrower.
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from hashlib import sha256
 from ipaddress import IPv4Address, IPv4Network
@@ -122,6 +122,32 @@ class BorrowedGateways:
             with suppress(GatewayUnavailable):
                 await self._gateways.get(lease.scope.provider_id).refresh(name)
         await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, ())
+
+    async def resume_endpoints(self, lease: PeerLease, is_ready: Callable[[str], Awaitable[bool]]) -> None:
+        """Activate the endpoints that a silent controller has suspended, which it does when a host shuts down.
+
+        An endpoint here must be ready. One on another provider is tried, because its owner restarts it too.
+        """
+        name = name_borrowed_app(lease)
+        if (before := await self._store.get_borrowed(name)) is None:
+            return
+        resumed = {each.instance for each in before.traffic.imported if each.state == "suspended"}
+        for each in before.traffic.endpoints:
+            if each.state == "suspended" and await is_ready(each.instance.removeprefix(f"{name}.")):
+                resumed.add(each.instance)
+        if not resumed:
+            return
+
+        def resume(endpoints: tuple[Endpoint, ...]) -> tuple[Endpoint, ...]:
+            return tuple(e.model_copy(update={"state": "active"}) if e.instance in resumed else e for e in endpoints)
+
+        changes = {"endpoints": resume(before.traffic.endpoints), "imported": resume(before.traffic.imported)}
+        async with self._leases.partitions.get(lease.scope).lock(f"network {lease.app}"):
+            if await self._store.get_borrowed(name) == before:
+                traffic = before.traffic.model_copy(update=changes)
+                await self._store.put_borrowed(before.model_copy(update={"traffic": traffic}))
+        with suppress(GatewayUnavailable):  # as in `remove`
+            await self._gateways.get(lease.scope.provider_id).refresh(name)
 
     async def _configure_if_leased(self, scope: MemberScope, request: ConfigureRequest) -> ConfigureResponse:
         if refusal := scope.find_control_refusal(request.app):

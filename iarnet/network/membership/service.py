@@ -295,7 +295,8 @@ class Membership:
                     "No other admin node is running. If this is the last one, leaving deletes the key of the "
                     "network's CA: no node can join, renew its certificate or be revoked afterwards.",
                     where=self.name,
-                    hint="Invite another admin node with `iarnet network tokens create --admin`, or pass --force.",
+                    hint="Invite another admin node with `iarnet network tokens create --admin`, or pass --force to "
+                    "delete this node's copy of the CA's key. Applications and volumes are kept.",
                 )
             if self.hooks:
                 await self.hooks.announce_departure()

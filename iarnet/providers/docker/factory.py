@@ -12,6 +12,7 @@ from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegi
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.providers.base import SecretReader
 from iarnet.providers.devices.inventory import DeviceInventory
+from iarnet.providers.docker.addresses import EndpointLookup, list_no_endpoints
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
 from iarnet.providers.docker.machine import MachineProvider
 from iarnet.providers.docker.provider import DockerProvider
@@ -50,6 +51,8 @@ class DockerOptions:
     """The private registries from which applications' images may be pulled."""
     credentials: CredentialLookup = find_no_credential
     """Finds the stored credentials of registries."""
+    list_endpoints: EndpointLookup = list_no_endpoints
+    """Returns the addresses that a provider's gateway sends traffic to."""
     egress: EgressSettings = DEFAULT_EGRESS
     """The metadata addresses that instances may reach."""
     region: str = ""
@@ -163,6 +166,7 @@ class DockerProviderFactory:
             route_image=self._options.gateway_image.image if self._options.gateway_image else DEFAULT_BASE_IMAGE,
             egress=self._options.egress,
             devices=devices,
+            list_endpoints=self._options.list_endpoints,
         )
 
 

@@ -17,13 +17,13 @@ _RTA_DST, _RTA_OIF = 1, 4
 
 
 class LocalRoutes:
-    """Adds `local` routes on one engine's host."""
+    """Adds `local` routes on one engine's host. `added` has the bridges of a remote host that have one."""
 
     def __init__(self, engine: DockerEngineClient, netlink: NetlinkClient, names: DockerNames) -> None:
         self._engine = engine
         self._netlink = netlink
         self._names = names
-        self._added: set[str] = set()
+        self.added: set[str] = set()
 
     async def ensure(self, app: str, addresses: IPv4Network, bridge: str) -> None:
         """Do the equivalent of `ip route replace local ADDRESSES dev BRIDGE`. Serialize the calls for one `app`.
@@ -33,16 +33,16 @@ class LocalRoutes:
             ProviderError: The route was refused.
         """
         is_local_engine = self._engine.connection.local
-        if _is_local(addresses) if is_local_engine else bridge in self._added:
+        if _is_local(addresses) if is_local_engine else bridge in self.added:
             return
         change = NetlinkChange(f"add the service addresses of {app} to {bridge}", bridge, [_build_route(addresses)])
         await self._netlink.apply_on_host(self._names.route_container(app), change)
         if not is_local_engine:
-            self._added.add(bridge)
+            self.added.add(bridge)
 
     def forget(self) -> None:
         """Stop assuming that the routes of a remote host exist. Call it when the host may have restarted."""
-        self._added.clear()
+        self.added.clear()
 
     async def remove_container(self, app: str) -> None:
         """Remove the container that changes the application's bridge, which an interrupted call may have left."""

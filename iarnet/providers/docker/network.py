@@ -1,6 +1,6 @@
 """Application networks: one small subnet from the pool per application.
 
-The engine gives instances addresses from the lower half of a subnet. The upper half holds service addresses, on which
+Instances get their addresses from the lower half of a subnet. The upper half holds service addresses, on which
 the gateway listens (docs/decisions/0080-one-address-per-component.md).
 """
 

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Sequence
-from contextlib import aclosing, asynccontextmanager, suppress
+from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import IO, Any
 from weakref import WeakValueDictionary
@@ -35,11 +35,13 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import is_volume_helper
+from iarnet.models.workload import is_task_app
 from iarnet.models.written_files import FileQuery, FileScan, build_kept_name, is_kept_name
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker import disk_usage, events, exec, logs, task_files
+from iarnet.providers.docker.addresses import AddressAllocator, EndpointLookup, list_no_endpoints
 from iarnet.providers.docker.bandwidth import BandwidthLimiter
 from iarnet.providers.docker.borrowed_images import BorrowedImages
 from iarnet.providers.docker.container_files import ContainerFileCopier
@@ -131,6 +133,7 @@ class DockerProvider:
         egress: The metadata addresses that instances may reach.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         devices: The devices of the engine's machine, if that is this one.
+        list_endpoints: Returns the addresses that the gateway sends traffic to, which no new container gets.
         clock: Returns the Unix time in seconds.
     """
 
@@ -152,6 +155,7 @@ class DockerProvider:
         egress: EgressSettings = DEFAULT_EGRESS,
         image_policy: ImagePolicy | None = None,
         devices: DeviceInventory | None = None,
+        list_endpoints: EndpointLookup = list_no_endpoints,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
@@ -189,6 +193,8 @@ class DockerProvider:
         self._metadata_filters = MetadataFilters(self._engine, self._netlink, egress)
         self._bandwidth = BandwidthLimiter(self._engine, self._netlink, self._names)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
+        self._list_endpoints = list_endpoints
+        self._addresses = AddressAllocator(self._engine, self._names, info.id, list_endpoints)
         self._freezer = ContainerFreezer(self._engine, owner)
         self._stopper = ContainerStopper(self._slow_engine, clock)
         self.gateway_container = self._new_gateway_container()
@@ -542,12 +548,14 @@ class DockerProvider:
             route_image=self._route_image,
             egress=self._egress.for_borrowers,
             image_policy=images,
+            list_endpoints=self._list_endpoints,
             clock=self._clock,
         )
         if partition.borrowed_images:
             partition.borrowed_images.lock_name = self._images.lock
         partition.gateway_container = self.gateway_container
         partition._freezer = self._freezer
+        partition._routes.added = self._routes.added  # only this provider is sure to notice a restart of the host
         partition._devices = self._devices
         partition._prober = ContainerProber(partition._engine, secrets, self.gateway_container)
         return partition
@@ -638,11 +646,14 @@ class DockerProvider:
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
         addresses: dict[int, str] = {}
+        subnet = ""
         # A helper may be the first on this engine, and does not know how large the application's network must be.
         if not (is_volume_helper(spec.name) and spec.container.network == "none"):
             address_count = max(spec.gateway_hosts.values(), default=0) + 1
             network = await self.ensure_network(spec.app, address_count, spec.network_size, spec.network_project)
             addresses = dict(enumerate(network.addresses))
+            # A task is never an endpoint, and many that have exited may wait for their removal.
+            subnet = network.subnet if spec.container.network == "app" and not is_task_app(spec.app) else ""
         mounts, notes = await self._volumes.ensure(spec, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
@@ -672,9 +683,13 @@ class DockerProvider:
                 body[key] = await self._resolve_argv(spec.app, body[key])
         try:
             name = self._names.container(spec.name)
-            created = await self._engine.call(
-                lambda c: c.create_container_from_config(body, name=name)  # type: ignore[no-untyped-call]
-            )
+            async with self._addresses.reserve(spec, subnet) if subnet else nullcontext("") as address:
+                if address:
+                    (joined,) = body["NetworkingConfig"]["EndpointsConfig"].values()
+                    joined["IPAMConfig"] = {"IPv4Address": address}
+                created = await self._engine.call(
+                    lambda c: c.create_container_from_config(body, name=name)  # type: ignore[no-untyped-call]
+                )
         except Conflict:
             return await self._adopt_after_race(spec)
         fault_injection.crash_if_fault_armed("container.created")

@@ -309,7 +309,7 @@ class _VolumeSeeder:
             "delete the file in the instance"
             if self._volume.seed == "directory"
             else f"stop the application and run `iarnet volumes rm {self._spec.app}/"
-            f"{build_volume_key(self._spec.component, self._volume)} --force`"
+            f"{build_volume_key(self._spec.component, self._volume)} --force`, which deletes the program's version"
         )
         return (
             f"{self._spec.component}: both the program and the repository changed {self._format_paths(paths)}. The "

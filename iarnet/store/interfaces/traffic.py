@@ -39,6 +39,10 @@ class TrafficRepository(Protocol):
         """Return the endpoints, sorted by instance."""
         ...
 
+    async def list_endpoint_addresses(self, provider_id: str) -> set[str]:
+        """Return the addresses of the instances that are endpoints on a provider, including borrowed ones."""
+        ...
+
     async def delete_endpoint(self, instance: str, provider_id: str | None = None) -> None:
         """Delete an instance's endpoint on one provider, or on all. Unknown instances are ignored."""
         ...

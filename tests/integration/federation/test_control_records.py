@@ -35,6 +35,7 @@ from iarnet.federation.adoption.app_state import read_app_state
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.records import open_record, sign_record, verify_record
+from iarnet.federation.adoption.standby import StandbyService
 from iarnet.models.app import Promotion
 from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.backup_target import BackupTarget
@@ -48,6 +49,7 @@ from iarnet.models.control import (
     ControlClaim,
     ControlEntry,
     RecordedSecret,
+    Replacement,
     derive_adoption_epoch,
 )
 from iarnet.models.credential import CredentialScope
@@ -101,6 +103,8 @@ class Node:
         self.exchange = RecordExchange(context, publishes=True)
         self.exchange.register(member.methods)
         self.adoption = AdoptionService(context, self.exchange, node=name, owner=name)
+        self.standby = StandbyService(context, self.exchange, self.adoption)
+        self.standby.register(member.methods)
 
     async def adopt(self, origin: str = "", project: str | None = None, app: str = "shop") -> AdoptResult:
         request = AdoptRequest(app=app, node=self.member.name, origin=origin, project=project)
@@ -631,3 +635,51 @@ async def test_member_can_store_only_so_many_records_on_an_admin_node(network: N
             build_record(network.owner.member.credentials, build_state(f"app{number}"))
         )
     assert len(network.admin.table.list_entries()) == 256
+
+
+async def control_shop(controller: Node, *voters: Node, lost: Sequence[str] = ()) -> ControlClaim:
+    """Make a node the controller of `shop`, whose other voters are `voters` and the `lost` members."""
+    others = (*(each.member.credentials.member.id for each in voters), *lost)
+    credentials = controller.member.credentials
+    claim = build_claim(credentials, voter_ids=(credentials.member.id, *others))
+    record = sign_record(credentials, claim, build_state())
+    await controller.table.save(ControlEntry(record=record, role="controller", is_origin=True, holders=others))
+    await wait_until(lambda: all(controller.standby.is_running(id) for id in others if id not in lost))
+    return record.claim
+
+
+async def test_majority_tells_an_owner_of_a_forced_replacement_without_the_controller(network: Network) -> None:
+    returning = await network.add("returning")
+    owner_id = returning.member.credentials.member.id
+    claim = await control_shop(network.admin, network.owner, lost=["off"])
+    replacement = Replacement(component="db", epoch=2, node_id=owner_id)
+
+    assert await network.admin.standby.record_replacements("shop", [replacement])
+
+    (kept,) = await network.owner.store.controls.list("shop")
+    assert open_record(network.admin.member.credentials, kept.record) == build_state()
+    voter_id = network.owner.member.credentials.member.id
+    await wait_until(lambda: returning.standby.is_running(voter_id))
+    known = claim.model_copy(update={"controller_id": "off", "voter_ids": ("off", voter_id, owner_id)})
+    assert await returning.standby.list_replacements(known) == [replacement]
+
+
+async def test_one_of_two_nodes_is_no_majority(network: Network) -> None:
+    claim = await control_shop(network.admin, lost=["off"])
+    assert not await network.admin.standby.record_replacements("shop", [Replacement(component="db", epoch=2)])
+
+    voter_ids = ("off", network.owner.member.credentials.member.id)
+    alone = claim.model_copy(update={"controller_id": "off", "voter_ids": voter_ids})
+    assert await network.owner.standby.list_replacements(alone) is None
+
+
+async def test_former_controller_learns_of_its_adopter_before_it_starts_anything(network: Network) -> None:
+    former, adopter = network.owner, network.admin
+    await control_shop(former, adopter)
+    claim = build_claim(former.member.credentials, adopter.member.credentials)
+    record = sign_record(adopter.member.credentials, claim, None)
+    await adopter.table.save(ControlEntry(record=record, role="controller"))
+
+    with pytest.raises(Conflict, match="has adopted shop"):
+        await former.standby.confirm_control("shop", needs_majority=True)
+    assert [each.role for each in former.table.list_entries()] == ["yielded"]

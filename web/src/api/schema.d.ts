@@ -16202,7 +16202,9 @@ export interface components {
          *
          *     Attributes:
          *         volumes: Their keys, or null if the provider is unavailable.
-         *         expires_at: When an open lease ends unless its controller makes contact.
+         *         expires_at: When an open lease ends unless its controller makes contact; null if it does not.
+         *         silent_s: The seconds since the last contact with the controller.
+         *         restart_problems: By name, why exited instances are not restarted while the controller is silent.
          */
         PeerLeaseStatus: {
             /**
@@ -16255,6 +16257,12 @@ export interface components {
             volumes: string[] | null;
             /** Expires At */
             expires_at: string | null;
+            /** Silent S */
+            silent_s: number;
+            /** Restart Problems */
+            restart_problems: {
+                [key: string]: string;
+            };
         };
         /**
          * PeerList
