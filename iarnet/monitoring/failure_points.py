@@ -14,7 +14,7 @@ from iarnet.store.base import Store
 async def load_failure_points(
     store: Store, node: str, revision: Revision, locations: Iterable[tuple[str, str]]
 ) -> list[Problem]:
-    """Return the parts that the loss of one more machine would stop; none unless the revision has `high_availability`.
+    """Return the parts that the loss of one more machine would stop; none without `high_availability`.
 
     Args:
         node: The name of this node, which controls the application.
