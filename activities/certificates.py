@@ -1,7 +1,6 @@
 """Activities of `CertificateWatch`: read a certificate's status, issue one, and record errors."""
 
 from collections.abc import Mapping
-from datetime import datetime
 from functools import partial
 
 from temporalio import activity
@@ -13,7 +12,7 @@ from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import Conflict, GatewayError, GatewayRefused, NotFound, RateLimited
 from iarnet.models.activity_io import CertificateStatus, DomainProblem, IssueCertificateInput, IssueCertificateResult
 from iarnet.models.app import AppEvent
-from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.domains import AcmeChallenge, Certificate, CertificateKind, Domain
 from iarnet.models.watch_state import CertificateWatchState
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
@@ -22,14 +21,17 @@ from iarnet.traffic.certificates.base import CertificateIssuer, IssuedCertificat
 from iarnet.traffic.gateway.base import Gateway
 
 
-async def ensure_certificate_watch(client: Client, host: str, *, changed: bool = False) -> None:
+async def ensure_certificate_watch(
+    client: Client, host: str, *, changed: bool = False, issued_as: CertificateKind | None = None
+) -> None:
     """Start the `certificate.{host}` workflow unless it is running.
 
-    With `changed`, also signal it to recheck the domain immediately, which may have been removed.
+    With `changed`, also signal it to recheck the domain immediately, which may have been removed. A new workflow
+    replaces the stored certificate at once, unless `issued_as` says that it is of the domain's kind.
     """
     await client.start_workflow(
         "CertificateWatch",
-        CertificateWatchState(host=host),
+        CertificateWatchState(host=host, kind=issued_as or ""),
         id=f"certificate.{host}",
         task_queue=SHARED_TASK_QUEUE,
         id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
@@ -72,7 +74,7 @@ class CertificateActivities:
         return CertificateStatus(
             app=domain.app,
             kind=domain.certificate,
-            renew_at=_renew_at(certificate) if certificate else None,
+            renew_at=certificate.renew_at if certificate else None,
             expires_at=certificate.not_after if certificate else None,
         )
 
@@ -113,9 +115,9 @@ class CertificateActivities:
                 )
             except GatewayError as error:
                 # The certificate is stored and loads with the next refresh. Issuing another would not help.
-                return IssueCertificateResult(renew_at=_renew_at(pair.certificate), problem=error.message)
+                return IssueCertificateResult(renew_at=pair.certificate.renew_at, problem=error.message)
             await self._delete_old_keys(pair.certificate)
-            return IssueCertificateResult(renew_at=_renew_at(pair.certificate))
+            return IssueCertificateResult(renew_at=pair.certificate.renew_at)
 
     @activity.defn
     async def set_domain_error(self, report: DomainProblem) -> None:
@@ -169,11 +171,6 @@ class CertificateActivities:
         await self._store.events.add(
             AppEvent(time=self._clock(), app=domain.app, component=domain.component, kind=kind, message=message)
         )
-
-
-def _renew_at(certificate: Certificate) -> datetime:
-    """Return the time at two thirds of the lifetime. Let's Encrypt advises this: it leaves a month to fix errors."""
-    return certificate.not_before + (certificate.not_after - certificate.not_before) * 2 / 3
 
 
 def _describe_issuance(pair: IssuedCertificate) -> str:

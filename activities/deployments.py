@@ -285,10 +285,12 @@ class DeploymentRecordActivities:
     async def _release_moved_ports(self, app: str, running: list[Instance]) -> None:
         """Release the host ports of components on the providers that neither run nor publish them any longer."""
         claims = await self._store.ledger.list_app_ports(app)
-        entries = await load_entry_providers(self._store, app, await self._store.traffic.list_services(app))
+        services = await self._store.traffic.list_services(app)
+        entries = await load_entry_providers(self._store, app, services)
         locations = {(instance.provider_id, instance.component) for instance in running}
         components = {component for _, component in locations}
         locations |= {(provider_id, component) for component, provider_id in entries.items()}
+        locations |= {(service.provider_id, service.component) for service in services if service.host_port}
         holders = {(provider_id, key): (provider_id, key.partition("/")[0]) for provider_id, key in claims}
         moved = {claim for claim, holder in holders.items() if holder not in locations and holder[1] in components}
         if moved:

@@ -14,6 +14,7 @@ from activities.newer_instances import check_volume_locations
 from activities.options import build_task_queue, node_task_queue
 from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.prepare.carried_data import CarriedData, find_carried_data
+from iarnet.apps.prepare.entry_providers import select_ingress_providers
 from iarnet.apps.prepare.forced_replacements import RecordReplacements, record_forced_replacements
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.image_pins import (
@@ -57,7 +58,7 @@ from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.retention import RetentionPolicy
 from iarnet.models.traffic import is_served_natively
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
-from iarnet.monitoring.failure_points import load_failure_points
+from iarnet.monitoring.failure_points import load_failure_points, predict_domain_failure_points
 from iarnet.planning.completed_jobs import (
     describe_skipped_jobs,
     invalidate_jobs,
@@ -327,6 +328,7 @@ class PlanningActivities:
     async def _add_failure_points(self, plan: Plan, revision: Revision) -> Plan:
         placed = ((each.component, id) for each in plan.placement.assignments for id in each.provider_ids)
         points = await load_failure_points(self._store, self._node, revision, placed)
+        points += await predict_domain_failure_points(self._store, revision, plan)
         notes = (f"{WARNING_PREFIX}single point of failure: {each.message} {each.remedy}" for each in points)
         return plan.model_copy(update={"notes": (*plan.notes, *notes)})
 
@@ -386,6 +388,7 @@ class PlanningActivities:
             smoke_tests=select_smoke_tests(request, revision, tested, snapshot.problems),
             placement=placed.placement,
             entry_providers=dict(network.request.entry_providers),
+            ingress_providers=tuple(network.request.ingress_providers),
             image_pins={c.name: c.image_pin for c in revision.components if c.image_pin},
             notes=(
                 *target.notes,
@@ -592,6 +595,8 @@ class PlanningActivities:
         """Plan the networking, and store the new default domains that it can serve."""
         plan = partial(self._plan_with_domains, prepare, revision, placement, snapshot, scope)
         defaults = await self._default_domains.plan(revision) if self._default_domains else []
+        if snapshot.adopter_id and prepare.request.cause == "heal":  # a new URL would replace healthy instances
+            defaults = [each for each in defaults if any(each.host == known.host for known in snapshot.domains)]
         network = await plan(defaults)
         notes = [f"{each.component} has the domain {each.host}" for each in defaults if not each.url]
         if snapshot.is_preview and not (defaults or snapshot.domains):
@@ -624,7 +629,11 @@ class PlanningActivities:
         # The base domain points to this node. But a domain that an Ingress serves must stay in its cluster.
         if any(each.url for each in defaults) and not (added and is_served_natively(snapshot.services)):
             clients |= {LOCAL_PROVIDER_ID}
-        clients &= snapshot.active & {state.info.id for state in self._candidate_providers(snapshot)}
+        usable = snapshot.active - {*prepare.request.avoid_providers}
+        candidates = [state.info for state in self._candidate_providers(snapshot) if state.info.id in usable]
+        if snapshot.adopter_id and domains:
+            clients |= select_ingress_providers(candidates, {snapshot.adopter_id}, snapshot.used)
+        witnesses = {"", *(each.id for each in revision.witnesses)} if revision.witnesses else set()
         return await self._networking.plan(
             NetworkingRequest(
                 revision=revision,
@@ -639,7 +648,8 @@ class PlanningActivities:
                 rolling_back=prepare.compensation,
                 controller_ids=[id for id in own if id not in prepare.request.avoid_providers],
             ),
-            clients - {*prepare.request.avoid_providers},
+            clients & {info.id for info in candidates},
+            select_ingress_providers(candidates, witnesses, snapshot.used),
         )
 
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> list[Lease]:

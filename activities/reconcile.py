@@ -46,9 +46,8 @@ from iarnet.planning.unconfirmed_volumes import select_mounted_volumes, select_u
 from iarnet.providers.base import Provider, Providers
 from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Clock, Store
-from iarnet.traffic.firewall.client_providers import list_client_providers
+from iarnet.traffic.firewall.client_providers import serves_without_instances
 from iarnet.traffic.gateway.base import Gateways
-from iarnet.traffic.published_ports import load_entry_providers
 
 _MAX_PASSES = 3
 _APP_CHANGED_REASON = "a change to the application started meanwhile"
@@ -242,14 +241,7 @@ class ReconcileActivities:
         )
 
     async def _list_published_apps(self, provider_id: str, apps: Iterable[str]) -> set[str]:
-        """Return the applications among `apps` for which this is an entry provider or a client provider."""
-        store, found = self._store, set()
-        for app in apps:
-            entries = await load_entry_providers(store, app, await store.traffic.list_services(app))
-            clients = await list_client_providers(store, app, await store.firewall.list_rules(app))
-            if provider_id in {*entries.values(), *clients}:
-                found.add(app)
-        return found
+        return {app for app in apps if await serves_without_instances(self._store, app, provider_id)}
 
     async def _apps(self) -> dict[str, App]:
         return {app.name: app for app in await self._store.apps.list()}

@@ -42,6 +42,7 @@ from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import CodeRepository
 from iarnet.store.base import Store
 from iarnet.tasks.service import TaskService
+from iarnet.traffic.domain_servers import DomainServerLookup
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.published_ports import PublishedPortChecker
 from iarnet.traffic.service_registry.registry import ServiceRegistry
@@ -118,6 +119,7 @@ class ApiContext:
     tasks: TaskService | None = None
     groups: GroupService | None = None
     gateway: Gateway | None = None
+    domain_servers: DomainServerLookup | None = None
     service_registry: ServiceRegistry | None = None
     http_port: int = 80
     https_port: int = 443

@@ -1,5 +1,7 @@
 """Routes that manage applications' domains and their certificates."""
 
+import asyncio
+from collections.abc import Sequence
 from functools import partial
 from typing import Annotated
 
@@ -22,7 +24,7 @@ from api.validation.routes import load_components
 from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options
 from iarnet.errors import AlreadyExists, Forbidden, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
-from iarnet.models.domains import Certificate, Domain
+from iarnet.models.domains import Certificate, Domain, DomainServer
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import is_served_natively
 from iarnet.traffic.validation import check_domain_redirect, resolve_route_port
@@ -49,8 +51,8 @@ async def list_domains(context: ContextDep, apps: ListedAppsDep, app: AppFilterQ
     """Return the domains with their state and certificate details."""
     domains = context.store.domains
     certificates = {c.host: c for c in await domains.list_certificates()}
-    builder = await _create_view_builder(context)
-    listed = (each for each in await domains.list(app, with_console=True) if is_visible(each.app, apps))
+    listed = [each for each in await domains.list(app, with_console=True) if is_visible(each.app, apps)]
+    builder = await _create_view_builder(context, listed)
     return DomainList(domains=[builder.build(each, certificates.get(each.host)) for each in listed])
 
 
@@ -140,9 +142,6 @@ async def _save_domain(
     context: ApiContext, body: DomainBody, host: str, before: Domain | None, stored: Certificate | None
 ) -> DomainView:
     """Validate and store a domain atomically: the write is undone if the gateway rejects it."""
-    if any(entry.is_adopted_here for entry in await context.store.controls.list(body.app)):
-        message = f"{body.app} was adopted from another node, and an adopted application cannot have domains."
-        raise InvalidInput(message, where="app", hint="Use a published port, or deploy it anew on this node.")
     has_uploaded = stored is not None and before is not None and before.certificate == "uploaded"
     check_certificate_options(body, host, has_uploaded=has_uploaded)
     check_domain_redirect(await context.store.domains.list(), host, body.redirect_to)
@@ -159,7 +158,7 @@ async def _save_domain(
     if certificate and stored and stored.key != certificate.key:
         await context.secrets.delete(stored.key)
     await _signal_certificate_watch(context, domain, before)
-    return (await _create_view_builder(context)).build(domain, certificate or stored)
+    return (await _create_view_builder(context, [domain])).build(domain, certificate or stored)
 
 
 def _parse_uploaded_certificate(context: ApiContext, body: DomainBody, host: str) -> Certificate | None:
@@ -193,7 +192,7 @@ async def _signal_certificate_watch(context: ApiContext, domain: Domain, before:
         await ensure_certificate_watch(context.temporal, domain.host, changed=True)
 
 
-async def _create_view_builder(context: ApiContext) -> DomainViewBuilder:
+async def _create_view_builder(context: ApiContext, domains: Sequence[Domain]) -> DomainViewBuilder:
     """Collect the gateway's errors. If the gateway is unavailable, both ingress ports report that error."""
     try:
         ingress_errors = await context.gateway.ingress_bind_errors() if context.gateway else {}
@@ -203,6 +202,8 @@ async def _create_view_builder(context: ApiContext) -> DomainViewBuilder:
     services = await context.store.traffic.list_services()
     apps = {service.app for service in services if service.is_native}
     return DomainViewBuilder(
+        servers=await _list_servers(context, domains),
+        node=context.node,
         http_port=context.http_port,
         https_port=context.https_port,
         ingress_errors=ingress_errors,
@@ -210,3 +211,13 @@ async def _create_view_builder(context: ApiContext) -> DomainViewBuilder:
         now=context.clock(),
         native_apps={app for app in apps if is_served_natively([s for s in services if s.app == app])},
     )
+
+
+async def _list_servers(context: ApiContext, domains: Sequence[Domain]) -> dict[str, list[DomainServer]]:
+    if (lookup := context.domain_servers) is None:
+        return {}
+    by_app: dict[str, list[Domain]] = {}
+    for domain in domains:
+        by_app.setdefault(domain.app, []).append(domain)
+    found = await asyncio.gather(*(lookup.list_servers(app, each) for app, each in by_app.items()))
+    return {host: servers for each in found for host, servers in each.items()}

@@ -26,7 +26,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
-from iarnet.monitoring.failure_points import load_failure_points
+from iarnet.monitoring.failure_points import load_failure_points, load_ingress_failure_points
 from iarnet.monitoring.lost_providers import (
     explain_lost_providers,
     explain_unspread,
@@ -176,6 +176,7 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
     if found.revision and found.app.revision and found.app.status != "stopped":
         running = ((i.component, i.provider_id) for i in found.instances if i.state == "running")
         points = await load_failure_points(store, context.node, found.revision, running)
+        points += await load_ingress_failure_points(store, context.domain_servers, found.revision)
     return view.model_copy(update={"components": tuple(components), "single_points_of_failure": tuple(points)})
 
 

@@ -1,6 +1,6 @@
 """Read models and validation of domains."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Literal
 
@@ -9,7 +9,8 @@ from pydantic import Field
 from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
 from iarnet.models.base import ComponentName, Timestamp, Value
-from iarnet.models.domains import Certificate, CertificateKind, Domain
+from iarnet.models.domains import Certificate, CertificateKind, DnsRecord, Domain, DomainServer
+from iarnet.traffic.domain_servers import list_dns_records
 
 _EXPIRY_WARNING = timedelta(days=14)
 
@@ -19,7 +20,8 @@ class DomainView(Value):
 
     `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
     reports an upcoming failure, such as an expiring certificate. The node manages a domain that `is_default`, and
-    the console's, which has no `app`.
+    the console's, which has no `app`. `servers` are the gateways that take part in its application, and
+    `dns_records` lead to those that serve it.
     """
 
     host: str = Field(examples=["shop.localhost"])
@@ -37,6 +39,8 @@ class DomainView(Value):
     issuer: str = ""
     not_before: Timestamp | None = None
     not_after: Timestamp | None = None
+    servers: tuple[DomainServer, ...] = ()
+    dns_records: tuple[DnsRecord, ...] = ()
 
 
 class DomainViewBuilder:
@@ -44,6 +48,7 @@ class DomainViewBuilder:
 
     The errors are keyed by ingress port and by domain. An empty domain error means that the gateway has not loaded
     the domain's certificate yet. The domains of `native_apps` are served by their cluster, on the default ports.
+    `servers` are keyed by domain. `node` is this node's name.
     """
 
     def __init__(
@@ -55,7 +60,11 @@ class DomainViewBuilder:
         domain_errors: Mapping[str, str],
         now: datetime,
         native_apps: Collection[str] = (),
+        servers: Mapping[str, Sequence[DomainServer]] | None = None,
+        node: str = "",
     ) -> None:
+        self._servers = servers or {}
+        self._node = node
         self._http_port = http_port
         self._https_port = https_port
         self._ingress_errors = ingress_errors
@@ -67,7 +76,9 @@ class DomainViewBuilder:
         """Return the view of a domain with its stored certificate."""
         tls = domain.certificate != "none"
         certificate = certificate if tls else None
-        problem = self._problem(domain, certificate)
+        problem, servers = self._problem(domain, certificate), tuple(self._servers.get(domain.host, ()))
+        if servers and all(each.problem for each in servers):
+            problem = problem or " ".join(each.problem for each in servers)
         used = certificate is not None and domain.host not in self._domain_errors
         state = "failed" if problem else "ready" if used or not tls else "waiting"
         return DomainView(
@@ -75,6 +86,8 @@ class DomainViewBuilder:
             url=self._url(domain, tls=tls),
             state=state,
             problem=problem,
+            servers=servers,
+            dns_records=tuple(list_dns_records(domain.host, servers)),
             warning=self._warning(domain, certificate),
             **(certificate.model_dump(include={"issuer", "not_before", "not_after"}) if certificate else {}),
         )
@@ -101,6 +114,11 @@ class DomainViewBuilder:
             return domain.problem
         if domain.certificate == "uploaded" and certificate.not_after - self._now < _EXPIRY_WARNING:
             return f"The certificate expires at {certificate.not_after:%Y-%m-%d %H:%M} UTC. Upload a new one."
+        if domain.certificate == "internal" and self._node and certificate.inherited_from:
+            return (
+                f"From {certificate.renew_at:%Y-%m-%d}, its certificate comes from the internal CA of {self._node}. "
+                "Have clients trust that one too: `iarnet domains ca`."
+            )
         return ""
 
     def _url(self, domain: Domain, *, tls: bool) -> str:

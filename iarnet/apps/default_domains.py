@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address
+from urllib.parse import urlsplit
 
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, Port
@@ -30,7 +31,13 @@ class DefaultDomains:
         preview = environment.preview if environment else None
         if preview and not (base and preview.domain == LOCAL_PREVIEW_DOMAIN):
             base = BaseDomain(name=preview.domain, certificate=preview.certificate)
-        if base is None or any(each.is_adopted_here for each in await store.controls.list(app)):
+        has_urls, is_adopted = base is self.base, any(each.is_adopted_here for each in await store.controls.list(app))
+        if is_adopted and (inherited := [each for each in await store.domains.list(app) if each.is_default]):
+            # DNS and links still name the base domain of the first controller.
+            main = min(inherited, key=lambda each: len(each.host))
+            port, has_urls = urlsplit(main.url).port or 443, bool(main.url)
+            base = BaseDomain(name=main.host.partition(".")[2], certificate=main.certificate, https_port=port)
+        if base is None:
             return []
         existing = await store.domains.list(with_console=True)
         own = {each.host: each.component for each in existing if each.app == app and each.is_default}
@@ -50,7 +57,7 @@ class DefaultDomains:
                 port=port,
                 certificate=base.certificate,
                 is_default=True,
-                url=base.format_url(host) if base is self.base else "",
+                url=base.format_url(host) if has_urls else "",
             )
             for host, (component, port) in targets.items()
             if host not in added

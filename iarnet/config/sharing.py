@@ -7,6 +7,7 @@ from pydantic import Field, field_validator
 from iarnet.config.quantities import Millis, SizeBytes
 from iarnet.models.base import Value
 from iarnet.models.devices import GPU, MAX_DEVICE_KINDS, MAX_DEVICES, DeviceKind
+from iarnet.models.domains import DomainSharing
 from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY, MAX_PRIORITY
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.workload import WorkloadType
@@ -49,6 +50,11 @@ class SharingSettings(Value):
         description="run process tasks for peers, in a sandbox without a network; needs bubblewrap and cgroups",
     )
     vms: bool = Field(default=False, description="run virtual machine tasks for peers")
+    domains: DomainSharing = Field(
+        default="admins",
+        description="whose domains the gateway serves for the applications that it takes part in: those of `admins` "
+        "(admin nodes), of all `members`, or `none`",
+    )
     concurrent_builds: int = Field(default=2, ge=1, description="builds that each peer may run at a time")
     build_context_bytes: SizeBytes = Field(
         default=GIB, gt=0, alias="build_context", description="maximum size of the context of a peer's build"

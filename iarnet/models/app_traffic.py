@@ -6,10 +6,12 @@ from typing import Self
 from pydantic import Field
 
 from iarnet.models.base import AppName, Value
+from iarnet.models.domains import ServedDomain
 from iarnet.models.firewall import AppLink, FirewallRule, find_allowed_sources
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, Service
 from iarnet.models.tunnels import AppTunnels
 
+BORROWED_APP_PREFIX = "lease-"
 _IMPORT_SEPARATOR = "@"
 
 
@@ -65,6 +67,9 @@ class BorrowedTraffic(Value):
         name: The app's name on this node. `traffic` uses it throughout.
         epoch: The app's epoch when its controller sent the configuration.
         version: Orders the configurations of one epoch.
+        origin_id: The node that first deployed the app.
+        app: The app's name on its controller.
+        is_from_admin: Its controller is an admin node.
     """
 
     name: AppName
@@ -72,6 +77,10 @@ class BorrowedTraffic(Value):
     epoch: int = Field(ge=0)
     version: int = Field(ge=0)
     traffic: AppTraffic
+    origin_id: str = ""
+    app: str = ""
+    is_from_admin: bool = False
+    domains: tuple[ServedDomain, ...] = ()
 
 
 def imported_name(endpoint: Endpoint) -> str:

@@ -10,6 +10,7 @@ from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.app_traffic import AppMesh
 from iarnet.models.backup_target import BackupTarget
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
+from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.project import ProjectName
@@ -246,6 +247,15 @@ class RecordedResource(Value):
     origin_id: _Name
 
 
+class RecordedCertificate(Value):
+    """A domain's chain and private key in PEM format, the ID of the node that got them, and why renewal fails."""
+
+    chain: str
+    key: str = Field(repr=False)
+    obtained_by: _Name
+    problem: str = ""
+
+
 class AppState(Value):
     """The part of a controller's store that describes one application. Provider IDs are the controller's.
 
@@ -255,6 +265,7 @@ class AppState(Value):
         entry_providers: The provider whose host is each published component's address.
         secrets: By name; null for those that cannot be recovered.
         credentials: Empty unless the controller is an admin node, or trusts all of them with secrets.
+        certificates: By host, under the same condition.
         trusted_nodes: The IDs of the members that may have the application's secrets.
         resource: The resource that runs as this application.
         bound_apps: The applications to which that resource is bound.
@@ -278,6 +289,8 @@ class AppState(Value):
     endpoints: tuple[Endpoint, ...] = ()
     mesh: AppMesh | None = None
     entry_providers: dict[str, str] = {}
+    default_domains: tuple[Domain, ...] = ()
+    certificates: dict[str, RecordedCertificate] = {}
     secrets: dict[str, RecordedSecret | None] = {}
     credentials: dict[CredentialKind, RecordedCredential] = {}
     trusted_nodes: tuple[_Name, ...] = ()

@@ -1,5 +1,6 @@
 """Domains, their TLS certificates and ACME challenges."""
 
+from datetime import datetime
 from typing import Literal
 
 from pydantic import Field
@@ -9,6 +10,8 @@ from iarnet.models.traffic import DomainName
 
 PARENT_DOMAIN_PATTERN = r"^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$"
 CertificateKind = Literal["internal", "uploaded", "acme", "none"]
+DomainSharing = Literal["admins", "members", "none"]
+"""The nodes whose domains an owner's gateway serves."""
 
 
 class DomainSpec(Value):
@@ -65,6 +68,8 @@ class Certificate(Value):
 
     `key` names the secret that holds the private key: `tls/{host}/{first 16 hex digits of the leaf's SHA-256}`. Each
     certificate has its own key name, so that both are replaced atomically.
+
+    After an adoption, `inherited_from` is the ID of the node that obtained it.
     """
 
     host: DomainName
@@ -73,6 +78,12 @@ class Certificate(Value):
     not_before: Timestamp
     not_after: Timestamp
     issuer: str
+    inherited_from: str = ""
+
+    @property
+    def renew_at(self) -> datetime:
+        """The time at two thirds of the lifetime. Let's Encrypt advises this: it leaves a month to fix errors."""
+        return self.not_before + (self.not_after - self.not_before) * 2 / 3
 
 
 class AcmeChallenge(Value):
@@ -81,6 +92,38 @@ class AcmeChallenge(Value):
     host: DomainName
     token: str = Field(pattern=r"^[A-Za-z0-9_-]{1,256}$")
     answer: str = Field(pattern=r"^[A-Za-z0-9_.-]{1,512}$")
+
+
+class ServedDomain(Value):
+    """A borrower's domain as the owner stores it. The key of its certificate is a secret of the lease.
+
+    Attributes:
+        requested_at: When the owner first received it.
+        refusal: Why the owner did not accept it, if that was clear on arrival.
+    """
+
+    spec: DomainSpec
+    requested_at: Timestamp
+    certificate: Certificate | None = None
+    challenges: tuple[AcmeChallenge, ...] = ()
+    refusal: str = ""
+
+
+class DomainServer(Value):
+    """A gateway that takes part in a domain's application. It serves the domain unless there is a `problem`."""
+
+    node: str
+    provider: str
+    addresses: tuple[str, ...] = Field(default=(), examples=[["192.0.2.10"]])
+    problem: str = ""
+
+
+class DnsRecord(Value):
+    """A DNS record that leads to a gateway."""
+
+    name: str = Field(examples=["shop.example.org"])
+    type: Literal["A", "AAAA"]
+    value: str = Field(examples=["192.0.2.10"])
 
 
 def derive_wildcard(host: str) -> str:

@@ -6,6 +6,7 @@ from pydantic import Field
 
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.domains import AcmeChallenge, Certificate, DomainSpec
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, ServiceTraffic
 
 CONFIGURE_GATEWAY = "gateway.configure"
@@ -14,9 +15,19 @@ DESCRIBE_GATEWAY = "gateway.describe"
 """Has no payload, and returns a `TunnelGateway`."""
 
 MAX_REQUEST_BYTES = 1024 * 1024
+MAX_DOMAINS, MAX_CHALLENGES = 64, 8
 _MAX_COUNTER = 2**53
 
-QueryKind = Literal["loads", "health", "stats", "breakers", "bind_errors"]
+QueryKind = Literal["loads", "health", "stats", "breakers", "bind_errors", "domains"]
+
+
+class OfferedDomain(Value):
+    """A domain that a controller asks an owner to serve. `key` is the certificate's private key in PEM format."""
+
+    spec: DomainSpec
+    certificate: Certificate | None = None
+    key: str = Field(default="", repr=False)
+    challenges: tuple[AcmeChallenge, ...] = Field(default=(), max_length=MAX_CHALLENGES)
 
 
 class ConfigureRequest(Value):
@@ -30,6 +41,7 @@ class ConfigureRequest(Value):
     epoch: int = Field(ge=0, le=_MAX_COUNTER)
     version: int = Field(ge=1, le=_MAX_COUNTER)
     traffic: AppTraffic
+    domains: tuple[OfferedDomain, ...] = Field(default=(), max_length=MAX_DOMAINS)
 
 
 class ConfigureResponse(Value):
@@ -47,10 +59,14 @@ class QueryRequest(Value):
 
 
 class QueryResponse(Value):
-    """The answer to a `QueryRequest`, in the field named by its kind."""
+    """The answer to a `QueryRequest`, in the field named by its kind.
+
+    `domains` has, for each host of the first app, why the owner does not serve it, or "" if it does.
+    """
 
     loads: tuple[EndpointLoad, ...] = ()
     health: dict[str, bool] = {}
     stats: tuple[ServiceTraffic, ...] = ()
     breakers: tuple[CircuitBreakerStatus, ...] = ()
     bind_errors: dict[str, str] = {}
+    domains: dict[str, str] = {}

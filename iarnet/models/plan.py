@@ -112,7 +112,8 @@ class Plan(Value):
     `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
     `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
-    whose host is its address. `image_pins` has the digest or ID of each component's prebuilt image, where known.
+    whose host is its address, and `ingress_providers` publish all ports of a highly available application.
+    `image_pins` has the digest or ID of each component's prebuilt image, where known.
     `settings` lists how the application's settings differ from its `iarnet.yaml`. `declared` has the digests of the
     file's entries, unless they are already recorded. `smoke_tests` names the components that are tested afterward.
     """
@@ -129,6 +130,7 @@ class Plan(Value):
     smoke_tests: tuple[str, ...] = ()
     placement: Placement = Placement()
     entry_providers: dict[str, str] = {}
+    ingress_providers: tuple[str, ...] = Field(default=(), exclude_if=lambda ids: not ids)
     image_pins: dict[str, ImagePin] = {}
     notes: tuple[str, ...] = ()
     warnings: tuple[AnalysisWarning, ...] = ()

@@ -55,10 +55,12 @@ class AppTunnels(Value):
 
     `id` is the app's global identity, such as `{origin node ID}/{app}`, and is the same on all participants. An owner
     must derive it from the authenticated caller: a borrower that could choose it could claim another app's traffic.
+    With `fails_fast`, a silent gateway is given up sooner (decision 0301).
     """
 
     id: str = Field(min_length=1, max_length=300)
     participants: tuple[Participant, ...] = Field(max_length=MAX_PARTICIPANTS)
+    fails_fast: bool = False
 
     @model_validator(mode="after")
     def _require_distinct_providers(self) -> Self:

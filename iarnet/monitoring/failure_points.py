@@ -1,14 +1,17 @@
 """Lookup of the single points of failure of an application that asks for high availability."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from iarnet.models.app import Revision
 from iarnet.models.control import ControlEntry
+from iarnet.models.domains import DomainServer
 from iarnet.models.network import LIVE_STATUSES, Peer
+from iarnet.models.plan import Plan
 from iarnet.models.problem import Problem
 from iarnet.models.provider import ProviderState
 from iarnet.planning.high_availability import build_failure_point, list_component_failure_points
 from iarnet.store.base import Store
+from iarnet.traffic.domain_servers import DomainServerLookup, explain_unserved
 
 
 async def load_failure_points(
@@ -29,6 +32,52 @@ async def load_failure_points(
         *list_component_failure_points(revision, _group_by_machine(locations, states)),
         *_explain_control(revision, entry, peers, node),
     ]
+
+
+async def load_ingress_failure_points(
+    store: Store, lookup: DomainServerLookup | None, revision: Revision
+) -> list[Problem]:
+    """Return the domains and the published ports of a highly available application that only one node serves."""
+    if not revision.high_availability:
+        return []
+    app, states = revision.app, {state.info.id: state for state in await store.providers.list_states()}
+    servers = await lookup.list_servers(app, await store.domains.list(app)) if lookup else {}
+    published = ((s.component, s.provider_id) for s in await store.traffic.list_services(app) if s.host_port)
+    remedy = f"`iarnet deploy {app} --no-fetch` publishes it on each running witness, or says what prevents that."
+    return [
+        *_explain_domains(app, servers),
+        *(
+            build_failure_point(component, f"Only {ids[0]} publishes the ports of {component}.", remedy)
+            for component, ids in _group_by_machine(published, states).items()
+            if len(ids) == 1 and not states[ids[0]].info.capabilities.native_services
+        ),
+    ]
+
+
+async def predict_domain_failure_points(store: Store, revision: Revision, plan: Plan) -> list[Problem]:
+    """Return the stored domains that at most one node can serve after a change. No owner is asked."""
+    if not (revision.high_availability and plan.ingress_providers):
+        return []
+    ids = {*plan.placement.provider_ids, *plan.ingress_providers}
+    states = [state for state in await store.providers.list_states() if state.info.id in ids]
+    servers = {
+        domain.host: [
+            DomainServer(node=each.info.node_name, provider=each.info.id, problem=explain_unserved(domain, each))
+            for each in states
+        ]
+        for domain in await store.domains.list(revision.app)
+    }
+    return [*_explain_domains(revision.app, servers)]
+
+
+def _explain_domains(app: str, servers: Mapping[str, Sequence[DomainServer]]) -> Iterator[Problem]:
+    for host, candidates in servers.items():
+        serving = [each for each in candidates if not each.problem]
+        if candidates and len(serving) < 2:
+            remedy = " ".join(each.problem for each in candidates if each.problem)
+            remedy = remedy or f"Start the witnesses, and run `iarnet deploy {app} --no-fetch`."
+            message = f"Only {serving[0].node} serves {host}." if serving else f"No node serves {host}."
+            yield build_failure_point("", message, remedy)
 
 
 def _group_by_machine(

@@ -39,7 +39,7 @@ class StoreSnapshot:
         ports: The application that has claimed each host port.
         active: IDs of the reachable providers.
         providers: IDs of all providers.
-        published: Applications for which this is an entry provider or a client provider.
+        published: Applications for which this provider keeps its listeners without any instance.
         secrets: Applications that have generated secrets.
         apps_with_volumes: Applications with volumes on any provider, or None if that cannot be determined now.
         helpers: Names of the recorded volume helpers, and of the instances of running jobs.

@@ -144,6 +144,10 @@ class SqlTrafficRepository:
         """Read a borrowed configuration."""
         return await self._database.read(lambda connection: select_rows(connection, _BORROWED, name=name).scalar())
 
+    async def list_borrowed(self, provider_id: str) -> list[BorrowedTraffic]:
+        """Read a provider's borrowed configurations."""
+        return await self._database.read(lambda c: [*select_rows(c, _BORROWED, provider_id=provider_id).scalars()])
+
     async def delete_borrowed(self, name: str) -> None:
         """Delete a borrowed configuration."""
         await self._write(lambda connection: delete_rows(connection, tables.borrowed_traffic, name=name))

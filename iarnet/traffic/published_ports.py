@@ -97,7 +97,7 @@ class PublishedPortChecker:
         self._results = {address: result for address, result in self._results.items() if now < result[0]}
         if known := self._results.get(port.address):
             return known[1]
-        is_open = await _can_connect(port.host, port.port)
+        is_open = await can_connect(port.host, port.port)
         self._results[port.address] = (now + (_SUCCESS_TTL_S if is_open else _FAILURE_TTL_S), is_open)
         return is_open
 
@@ -115,7 +115,7 @@ async def is_host_reachable(store: Store, node: str, provider: ProviderInfo) -> 
         return True  # an adopter's own machine
     address = next((peer.info.address for peer in peers if peer.info.id == provider.node_id), "")
     host, _, port = address.rpartition(":")
-    return port.isdecimal() and await _can_connect(host.strip("[]"), int(port))
+    return port.isdecimal() and await can_connect(host.strip("[]"), int(port))
 
 
 async def load_entry_providers(store: Store, app: str, services: Iterable[Service]) -> dict[str, str]:
@@ -179,7 +179,8 @@ async def _lacks_healthy_endpoint(gateway: Gateway, app: str, component: str) ->
     return bool(loads) and not any(load.healthy for load in loads)
 
 
-async def _can_connect(host: str, port: int) -> bool:
+async def can_connect(host: str, port: int) -> bool:
+    """Return whether a TCP port accepts a connection within 1.5 s."""
     try:
         async with asyncio.timeout(_CONNECT_TIMEOUT_S):
             (await asyncio.open_connection(host, port))[1].close()

@@ -1,35 +1,50 @@
 """The owner's gateway as borrowers use it: a real engine, Envoy and `Lease` workflow, but no network between them."""
 
 import json
+import socket
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 from temporalio.client import Client
+from temporalio.testing import ActivityEnvironment
 
+from activities.certificates import CertificateActivities
 from api.views.prometheus import render_metrics
+from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.errors import GatewayRefused, GatewayUnavailable, InvalidInput, PayloadTooLarge, StaleEpoch
+from iarnet.federation.sharing.domains import DomainIntake
 from iarnet.federation.sharing.traffic import BorrowedGateways
+from iarnet.models.activity_io import IssueCertificateInput
 from iarnet.models.app_traffic import AppTraffic
-from iarnet.models.component import HealthCheck
+from iarnet.models.component import Component, HealthCheck, Port
+from iarnet.models.domains import CertificateKind, Domain
 from iarnet.models.firewall import AppLink
 from iarnet.models.instance import Instance
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
-from iarnet.models.provider import LOCAL_PROVIDER_ID
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
 from iarnet.models.traffic import Route, RouteBackend, Service
 from iarnet.network.base import PeerMethods
+from iarnet.planning.publish_policy import PublishPolicy
+from iarnet.secrets.base import SecretStore
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.certificates.acme_issuer import AcmeIssuer
+from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.peer import PeerGateway
 from tests.support.ports import find_free_port
 from tests.support.stores import new_store
 from tests.support.traffic.gateway_harness import GIT, eventually_closed, http_get
+from tests.support.traffic.pebble_server import run_pebble
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
-from workers.adapters.gateways import NodeGateways, open_local_gateway
+from workers.adapters.gateways import NodeGateways, create_borrowed_domains, open_local_gateway
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
 
@@ -45,6 +60,8 @@ class Borrower:
     methods: PeerMethods
     service: Service
     instance: Instance
+    secrets: SecretStore = field(default_factory=lambda: EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)))
+    owner: ProviderInfo = field(default_factory=lambda: ProviderInfo(id="owner", name="owner", type="peer"))
 
     @property
     def url(self) -> str:
@@ -54,11 +71,20 @@ class Borrower:
         return await self.methods.calls[method].handler(self.member, LOCAL_PROVIDER_ID, payload)
 
     def create_gateway(self) -> PeerGateway:
-        return PeerGateway(self.store, "owner", self.call)
+        return PeerGateway(self.store, self.secrets, lambda: self.owner, self.call)
 
     async def configure(self, traffic: AppTraffic, *, epoch: int = 1, version: int = 1000) -> None:
         request = ConfigureRequest(app="shop", provider_id="owner", epoch=epoch, version=version, traffic=traffic)
         await self.call(CONFIGURE_GATEWAY, request.model_dump_json().encode())
+
+    async def add_domain(self, host: str, certificate: CertificateKind = "none") -> str:
+        """Add a domain, and return why the owner does not serve it."""
+        await self.store.domains.put(Domain(host=host, app="shop", component="web", certificate=certificate))
+        await self.create_gateway().refresh("shop")
+        return await self.explain(host)
+
+    async def explain(self, host: str) -> str:
+        return (await self.create_gateway().query_domains("shop")).get(host, "not sent")
 
     async def is_served(self) -> bool:
         return await http_get(self.url) == f"{self.member.name}\n"
@@ -69,6 +95,7 @@ class Lender:
     node: OwnerNode
     ann: Borrower
     bob: Borrower
+    gateway: Gateway
 
 
 @pytest.fixture
@@ -76,7 +103,10 @@ async def lender(client: Client, tmp_path: Path) -> AsyncIterator[Lender]:
     async with AsyncExitStack() as stack:
         node = await stack.enter_async_context(open_owner(client, tmp_path))
         docker = node.settings.docker.model_copy(update={"publish_ports": "30600-32700"})
-        node.settings = node.settings.model_copy(update={"docker": docker})
+        ports = {"http_port": find_free_port(), "https_port": find_free_port()}
+        node.settings = node.settings.model_copy(
+            update={"docker": docker, "gateway": node.settings.gateway.model_copy(update=ports)}
+        )
         await stack.enter_async_context(node.run())
         node.provider.info = node.provider.info.model_copy(
             update={"capabilities": node.provider.info.capabilities.model_copy(update={"gateway": True})}
@@ -87,7 +117,8 @@ async def lender(client: Client, tmp_path: Path) -> AsyncIterator[Lender]:
         )
         gateways.add(LOCAL_PROVIDER_ID, await stack.enter_async_context(local))
         methods = PeerMethods()
-        service = BorrowedGateways(node.sharing.scopes, node.store.traffic, gateways)
+        intake = DomainIntake(create_borrowed_domains(node.settings, node.store), node.secrets, clock)
+        service = BorrowedGateways(node.sharing.scopes, node.store.traffic, gateways, intake)
         service.register(methods)
 
         async def remove_traffic() -> None:
@@ -101,7 +132,7 @@ async def lender(client: Client, tmp_path: Path) -> AsyncIterator[Lender]:
             stack.push_async_callback(store.aclose)
             await store.apps.create("shop", GIT)
             borrowers.append(await _borrow(node, name, store, methods))
-        yield Lender(node, *borrowers)
+        yield Lender(node, borrowers[0], borrowers[1], gateways.get(LOCAL_PROVIDER_ID))
 
 
 async def _borrow(node: OwnerNode, name: str, store: SqlStore, methods: PeerMethods) -> Borrower:
@@ -227,7 +258,7 @@ async def test_replies_of_a_hostile_owner_are_bounded(lender: Lender) -> None:
         async def lie(method: str, payload: bytes, timeout_s: float) -> bytes:
             return json.dumps(reply).encode()
 
-        return PeerGateway(lender.ann.store, "owner", lie)
+        return PeerGateway(lender.ann.store, lender.ann.secrets, lambda: lender.ann.owner, lie)
 
     for count in (10**400, str(10**400)):
         gateway = connect(stats=[{"app": "shop", "component": "web", "errors_total": count}])
@@ -235,3 +266,88 @@ async def test_replies_of_a_hostile_owner_are_bounded(lender: Lender) -> None:
             render_metrics(await gateway.traffic_stats(), up=True)
     name = lender.ann.service.name
     assert await connect(bind_errors={name: "\x1b[2J"}).service_bind_errors() == {name: "?[2J"}
+
+
+async def visit(lender: Lender, host: str) -> str:
+    """Return the page that the owner's HTTP port serves for a host, or "" if the port is closed."""
+    async with httpx.AsyncClient(trust_env=False) as http:
+        try:
+            url = f"http://127.0.0.1:{lender.node.settings.gateway.http_port}"
+            return (await http.get(url, headers={"host": host})).text.strip()
+        except httpx.TransportError:
+            return ""
+
+
+async def wait_for_page(lender: Lender, host: str, page: str) -> None:
+    async def is_shown() -> bool:
+        return await visit(lender, host) == page
+
+    await until(is_shown)
+
+
+async def test_borrower_never_takes_a_host_or_a_port_from_others(lender: Lender) -> None:
+    node, ann, bob = lender.node, lender.ann, lender.bob
+    host, port = "shop.example.org", node.settings.gateway.http_port
+    assert "only for admin nodes" in await ann.add_domain(host)
+    assert await visit(lender, host) == ""
+    assert await ann.is_served(), "the rest of the configuration is applied"
+
+    for borrower in (ann, bob):
+        borrower.member = borrower.member.model_copy(update={"admin": True})
+    with socket.create_server(("", node.settings.gateway.https_port)):
+        assert "Another program" in await ann.add_domain("secure.example.net", "internal")
+    assert await ann.explain(host) == ""
+    assert "another application" in await bob.add_domain(host)
+    assert "another application" in await bob.add_domain("*.example.org")
+    assert await visit(lender, host) == "ann"
+
+    # The owner's later wildcard wins, and the host returns when that is gone.
+    await node.store.apps.create("own", GIT)
+    await node.store.domains.put(Domain(host="*.example.org", app="own", component="web", certificate="none"))
+    await lender.gateway.refresh()
+    assert "another application" in await ann.explain(host)
+    await wait_for_page(lender, host, "The application for this domain is not running here.")
+    await node.store.domains.delete("*.example.org")
+    await lender.gateway.refresh()
+    await wait_for_page(lender, host, "ann")
+
+    # So does its application that publishes the port, which the gateway has open at that moment.
+    is_lent = create_borrowed_domains(node.settings, node.store).are_only_users
+    allocator = HostPortAllocator(node.store.ledger, range(0), PublishPolicy(gateway_ports=(port,)), is_lent=is_lent)
+    proxy = Component(
+        name="proxy", kind="web", image="proxy", ports=(Port(port=80, publish="exact", host_port=port),)
+    )
+    chosen, _ = await allocator.allocate("own", [proxy], node.provider, set(), dry_run=False)
+    assert [*chosen.values()] == [port]
+    await lender.gateway.refresh()
+    assert f"publishes port {port}" in await ann.explain(host)
+    await wait_for_page(lender, host, "")
+
+
+async def test_owner_answers_the_challenge_and_keeps_the_key_only_while_trusted(
+    lender: Lender, tmp_path: Path
+) -> None:
+    node, ann, host = lender.node, lender.ann, "shop.example.org"
+    ann.member = ann.member.model_copy(update={"admin": True})
+    assert await ann.add_domain(host, "acme") == ""
+    gateway = ann.create_gateway()
+
+    # The controller has no gateway of its own, so only the owner can answer.
+    async with run_pebble(tmp_path, node.settings.gateway.http_port) as pebble:
+        acme = AcmeIssuer(
+            pebble.directory, agree=True, email="", ca_bundle=pebble.ca_bundle, secrets=ann.secrets, clock=clock
+        )
+        issue = CertificateActivities(ann.store, ann.secrets, gateway, {"acme": acme}, clock).issue_certificate
+        assert (await ActivityEnvironment().run(issue, IssueCertificateInput(host=host, kind="acme"))).problem == ""
+        trusted = ssl.create_default_context(cadata=await pebble.root())
+    async with httpx.AsyncClient(verify=trusted, trust_env=False) as http:
+        url = f"https://127.0.0.1:{node.settings.gateway.https_port}"
+        response = await http.get(url, headers={"host": host}, extensions={"sni_hostname": host})
+    assert response.text == "ann\n"
+    assert len(await node.secrets.names("leases")) == 1
+    assert "PRIVATE KEY" not in str(await node.store.traffic.list_borrowed(LOCAL_PROVIDER_ID))
+
+    ann.owner = ann.owner.model_copy(update={"trusted_with_secrets": False})
+    await gateway.refresh()
+    assert await ann.explain(host) == "not sent"
+    assert await node.secrets.names("leases") == []

@@ -8,6 +8,7 @@ from temporalio.client import Client, WorkflowFailureError
 from temporalio.common import WorkflowIDConflictPolicy
 from temporalio.service import RPCError, RPCStatusCode
 
+from activities.certificates import ensure_certificate_watch
 from activities.errors import to_deployment_failure
 from activities.options import SHARED_TASK_QUEUE
 from activities.reconcile import start_reconciliation
@@ -24,6 +25,7 @@ from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest, ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
+from iarnet.models.domains import Certificate, Domain
 from iarnet.models.firewall import EgressPolicy
 from iarnet.models.sharing import Scope, SupervisedInstance
 from iarnet.models.traffic import Service
@@ -108,6 +110,19 @@ class NodeControl:
             if error.status != RPCStatusCode.NOT_FOUND:
                 raise
 
+    def validate_certificate(self, chain: str, key: str, host: str) -> Certificate:
+        """Check a certificate as an upload is checked."""
+        # Imported lazily: loading the X.509 library would delay the start of every node.
+        from iarnet.traffic.certificates.validation import validate_certificate
+
+        return validate_certificate(chain, key, host, self._clock())
+
+    async def watch_certificates(self, domains: Sequence[Domain]) -> None:
+        """Start or signal the workflow of each domain that has a certificate."""
+        for domain in (each for each in domains if each.certificate != "none"):
+            issued_as = None if domain.problem else domain.certificate  # clients may trust only the earlier CA
+            await ensure_certificate_watch(self._client, domain.host, changed=True, issued_as=issued_as)
+
     async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
         """End the application's workflows, lease what runs here to its adopter, and delete its records.
 
@@ -129,7 +144,10 @@ class NodeControl:
             for provider_id in own & {*(i.provider_id for i in instances), *(s.provider_id for s in services)}:
                 await self._lease_to_adopter(claim, provider_id)
         await store.events.add(AppEvent(time=self._clock(), app=name, kind="app.yielded", message=message))
+        domains = await store.domains.list(name)
         await store.controls.remove_app(name)
+        with suppress(RPCError):  # the next start of this node deletes the keys instead
+            await self.watch_certificates(domains)
         await self._end_workflows(name, message)  # one may have started in the meantime
         for provider_id in own:
             with suppress(IarnetError):  # a gateway that is down reads the store when it starts

@@ -13,6 +13,7 @@ from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.borrowed_domains import BorrowedDomains
 from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.traffic.gateway.lazy import LazyGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
@@ -75,7 +76,15 @@ async def open_local_gateway(
         yield lazy
 
 
-def create_peer_gateway(store: Store, calls: PeerCalls, mesh: GatewayMesh, provider: "PeerProvider") -> Gateway:
+def create_borrowed_domains(settings: Settings, store: Store) -> BorrowedDomains:
+    """Return the selection of the domains that this node serves for others."""
+    ports = settings.gateway.http_port, settings.gateway.https_port
+    return BorrowedDomains(store, settings.node_name, settings.sharing.domains, *ports)
+
+
+def create_peer_gateway(
+    store: Store, secrets: SecretStore, calls: PeerCalls, mesh: GatewayMesh, provider: "PeerProvider"
+) -> Gateway:
     """Return the gateway of a peer's provider. Like the provider, it fails at once while the peer is lost."""
 
     async def call(method: str, payload: bytes, timeout_s: float) -> bytes:
@@ -89,7 +98,7 @@ def create_peer_gateway(store: Store, calls: PeerCalls, mesh: GatewayMesh, provi
                 refusal = error  # raised outside the guard, which would turn it into a provider's error
         raise GatewayRefused(refusal.message, where=info.id, hint=refusal.hint)
 
-    return PeerGateway(store, provider.info.id, call, mesh)
+    return PeerGateway(store, secrets, lambda: provider.info, call, mesh)
 
 
 async def _is_used(store: Store, provider_id: str, *, include_domains: bool) -> bool:

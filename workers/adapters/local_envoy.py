@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack
+from functools import partial
 from typing import Any
 
 from iarnet.config.settings import Settings
@@ -18,6 +19,7 @@ from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy
 from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.tunnels.sync import TunnelSync
+from workers.adapters.gateways import create_borrowed_domains
 from workers.adapters.request_tracing import create_request_tracing
 from workers.adapters.tunnels import create_tunnel_host
 from workers.process.node_mode import get_local_provider_id
@@ -43,12 +45,13 @@ async def start_local_gateway(
     )
     # The supervisor starts the Envoy that has quit again.
     tunnels = TunnelSync(provider_id, ads, admin, create_tunnel_host(settings, paths.directory, admin.quit, mesh))
+    select_borrowed = partial(create_borrowed_domains(settings, store).select, provider_id)
     gateway = EnvoyGateway(
         traffic,
         provider_id,
         ads,
         admin,
-        IngressDomainSync(store.domains, secrets, ads, ports),
+        IngressDomainSync(store.domains, secrets, ads, ports, select_borrowed=select_borrowed),
         health_log=paths.health_log,
         access_log=paths.access_log,
         publish_address=address,

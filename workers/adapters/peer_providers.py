@@ -273,7 +273,7 @@ class PeerProviderSupervisor:
         is_alive, calls = info.node_id in self._alive, self._network.loopback_calls
         provider = PeerProvider(info, calls, owner=self._owner, secrets=self._secrets, is_confirmed=is_alive)
         self._providers.add(provider)
-        self._gateways.add(provider_id, create_peer_gateway(self._store, calls, self._mesh, provider))
+        self._gateways.add(provider_id, create_peer_gateway(self._store, self._secrets, calls, self._mesh, provider))
         task = asyncio.create_task(self._run_attachment(provider, self._detaching.get(provider_id)))
         self._attachments[provider_id] = _Attachment(provider, task)
 

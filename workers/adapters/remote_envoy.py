@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
+from functools import partial
 from pathlib import Path
 
 from iarnet.config.settings import Settings
@@ -21,6 +22,7 @@ from iarnet.traffic.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, Remot
 from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.tunnels.sync import TunnelSync
+from workers.adapters.gateways import create_borrowed_domains
 from workers.adapters.request_tracing import create_request_tracing
 from workers.adapters.tunnels import create_tunnel_host
 
@@ -62,12 +64,13 @@ async def start_remote_gateway(
     # The xDS tunnel creates the removed container again, with the current command.
     surroundings = create_tunnel_host(settings, paths.directory, container.remove, mesh, host)
     tunnels = TunnelSync(provider_id, ads, admin, surroundings)
+    select_borrowed = partial(create_borrowed_domains(settings, store).select, provider_id)
     gateway = EnvoyGateway(
         store.traffic,
         provider_id,
         ads,
         admin,
-        IngressDomainSync(store.domains, secrets, ads, ports, is_local=False),
+        IngressDomainSync(store.domains, secrets, ads, ports, is_local=False, select_borrowed=select_borrowed),
         health_log=None,
         access_log=REMOTE_ACCESS_LOG,
         publish_address=address,

@@ -128,7 +128,9 @@ async def start_missing_workflows(
     domains = await store.domains.list(with_console=True)
     for domain in domains:
         if domain.certificate != "none":
-            await ensure_certificate_watch(client, domain.host)
+            certificate = await store.domains.get_certificate(domain.host)
+            is_kept = certificate and certificate.inherited_from and not domain.problem
+            await ensure_certificate_watch(client, domain.host, issued_as=domain.certificate if is_kept else None)
     # The process that deleted an app may have crashed before notifying its certificate watches.
     hosts_with_keys = {name.split("/")[1] for name in await store.secrets.list_names("tls/")}
     for host in hosts_with_keys - {domain.host for domain in domains}:

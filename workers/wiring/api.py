@@ -7,13 +7,16 @@ from api.context import ApiContext
 from iarnet.access.identity.verifier import CredentialVerifier
 from iarnet.analysis.service.project_paths import ProjectPathResolver
 from iarnet.models.upload import UploadLimits
+from iarnet.network.base import NetworkControl
 from iarnet.sources.code_repository import GitCodeRepository
+from iarnet.traffic.domain_servers import DomainServerLookup
 from iarnet.traffic.service_registry.registry import ServiceRegistry
 from workers.adapters import analysis
 from workers.adapters.local_cluster import ApiProviders
 from workers.adapters.node import NodeAdapters
 from workers.adapters.registries import create_registry_client
 from workers.process.grpc_server import GrpcServers, LateApiContext
+from workers.process.node_mode import get_local_provider_id
 from workers.temporal import replay
 from workers.temporal.database import check_database
 
@@ -52,6 +55,13 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         groups=node.groups if network else None,
         membership=network.membership if network else None,
         gateway=node.gateway if settings.gateway.enabled or not supervisor.can_own_providers else None,
+        domain_servers=DomainServerLookup(
+            node.store,
+            node.gateways.all,
+            get_local_provider_id(settings),
+            partial(_get_own_host, network),
+            settings.gateway.http_port,
+        ),
         service_registry=service_registry,
         http_port=settings.gateway.http_port,
         https_port=settings.gateway.https_port,
@@ -90,3 +100,7 @@ def create_grpc_servers(node: NodeAdapters, api: LateApiContext) -> GrpcServers:
     verifier = CredentialVerifier(node.store, node.secrets, node.clock, settings.auth)
     authenticate = create_authenticator(node.token, verifier.authenticate)
     return GrpcServers(settings, projects, authenticate, (node.audit, node.rate_limiter), api)
+
+
+async def _get_own_host(network: NetworkControl | None) -> str:
+    return (await network.describe_node()).address.rpartition(":")[0].strip("[]") if network else ""

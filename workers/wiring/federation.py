@@ -5,10 +5,12 @@ from functools import partial
 from activities.adoption import AdoptionActivities
 from activities.groups import GroupActivities
 from activities.leases import LeaseActivities
+from iarnet.federation.sharing.domains import DomainIntake
 from iarnet.federation.sharing.supervisor import LeaseSupervisor
 from iarnet.federation.sharing.traffic import BorrowedGateways
 from iarnet.network.base import PeerMethods
 from workers.adapters.builds import register_build_methods
+from workers.adapters.gateways import create_borrowed_domains
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Wiring
 
@@ -16,7 +18,8 @@ from workers.wiring.base import Wiring
 def wire_federation(node: NodeAdapters) -> Wiring:
     """Wire the lending of providers, groups and adoption."""
     sharing, exchange, standby = node.sharing, node.control.exchange, node.control.standby
-    gateways = BorrowedGateways(sharing.scopes, node.store.traffic, node.gateways)
+    intake = DomainIntake(create_borrowed_domains(node.settings, node.store), node.secrets, node.clock)
+    gateways = BorrowedGateways(sharing.scopes, node.store.traffic, node.gateways, intake)
     supervisor = LeaseSupervisor(
         sharing.leases, sharing.controllers, standby, gateways.resume_endpoints, node.network.get_node_id
     )

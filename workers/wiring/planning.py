@@ -13,6 +13,7 @@ from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.builds.image_tags import name_built_image
 from iarnet.store.placement_context import PlacementContexts
 from workers.adapters.analysis import create_analyzer
+from workers.adapters.gateways import create_borrowed_domains
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Wiring
 
@@ -33,7 +34,13 @@ def wire_planning(node: NodeAdapters) -> Wiring:
     planning = PlanningActivities(
         store,
         node.providers,
-        HostPortAllocator(store.ledger, docker.port_range, policy, store.projects),
+        HostPortAllocator(
+            store.ledger,
+            docker.port_range,
+            policy,
+            store.projects,
+            create_borrowed_domains(settings, store).are_only_users,
+        ),
         revisions,
         node.owner,
         settings.node_name,

@@ -1,10 +1,11 @@
 """Selection of each component's entry provider: the one whose host is the component's address (decision 0112)."""
 
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 
 from iarnet.apps.prepare.snapshot import AppStateSnapshot
 from iarnet.models.component import Component
-from iarnet.models.provider import ProviderInfo
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
+from iarnet.models.sharing import split_remote_id
 
 IsReachable = Callable[[ProviderInfo], Awaitable[bool]]
 """Returns whether this node can connect to a provider's host."""
@@ -37,7 +38,7 @@ class EntryProviderSelector:
     async def select(self, components: Sequence[Component], scope: Collection[str] | None) -> dict[str, str]:
         """Return the entry provider by component name. A component that no provider makes reachable has none."""
         entries: dict[str, str] = {}
-        for component in filter(_has_forwardable_port, components):
+        for component in filter(has_forwardable_port, components):
             name = component.name
             if not (homes := [id for id, names in self._placed.items() if name in names]):
                 continue
@@ -67,11 +68,30 @@ class EntryProviderSelector:
         return None
 
 
+def select_ingress_providers(
+    candidates: Iterable[ProviderInfo], node_ids: Collection[str], used: Collection[str]
+) -> set[str]:
+    """Return one provider with a gateway on each of the nodes, where "" stands for this node (decision 0301).
+
+    It is the one on the node's own machine, or else one in `used`.
+    """
+    found: dict[str, str] = {}
+    for info in sorted(candidates, key=lambda info: (not _is_own_machine(info), info.id not in used, info.id)):
+        if info.node_id in node_ids and info.capabilities.networking == "gateway" and info.capabilities.tunnels:
+            found.setdefault(info.node_id, info.id)
+    return {*found.values()}
+
+
 def unpublish_host_specific_ports(component: Component) -> Component:
     """Return the component as another provider publishes it. A port that names a host address stays on that host."""
     ports = (port.model_copy(update={"publish": "no"}) if port.host_ip else port for port in component.ports)
     return component.model_copy(update={"ports": tuple(ports)})
 
 
-def _has_forwardable_port(component: Component) -> bool:
+def has_forwardable_port(component: Component) -> bool:
+    """Return whether a provider without a replica can publish a port of the component."""
     return component.kind != "job" and any(port.publish != "no" and not port.host_ip for port in component.ports)
+
+
+def _is_own_machine(info: ProviderInfo) -> bool:
+    return (split_remote_id(info.remote_id)[0] or info.id) == LOCAL_PROVIDER_ID

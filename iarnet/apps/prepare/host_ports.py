@@ -1,6 +1,6 @@
 """Host port allocation. Applications keep their ports across deployments; TCP and UDP are allocated separately."""
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from iarnet.errors import PortTaken
@@ -20,7 +20,10 @@ _GATEWAY_HOLDER = ("@gateway", "")
 
 
 class HostPortAllocator:
-    """Allocates host ports for published ports. `pool` is the range used when no specific port is requested."""
+    """Allocates host ports for published ports. `pool` is the range used when no specific port is requested.
+
+    `is_lent` returns whether a provider's gateway has its HTTP and HTTPS ports open only for the domains of peers.
+    """
 
     def __init__(
         self,
@@ -28,7 +31,9 @@ class HostPortAllocator:
         pool: range,
         policy: PublishPolicy | None = None,
         projects: ProjectRepository | None = None,
+        is_lent: Callable[[str], Awaitable[bool]] | None = None,
     ) -> None:
+        self._is_lent = is_lent
         self._ledger = ledger
         self._projects = projects
         self._pool = pool
@@ -44,6 +49,7 @@ class HostPortAllocator:
         untouched: Collection[str] = (),
         *,
         has_domains: bool = False,
+        preferred: Mapping[str, int] | None = None,
     ) -> tuple[dict[str, int], list[str]]:
         """Claim a host port for each published port of `components` on the provider.
 
@@ -52,6 +58,7 @@ class HostPortAllocator:
             dry_run: Choose ports without claiming them.
             untouched: The application's components that the change does not affect.
             has_domains: The application needs the gateway's ports for its own domains.
+            preferred: By ledger key, the port to try first if the provider has none yet.
 
         Returns:
             The host port for each ledger key, and a note for each requested port that was not used or is outside the
@@ -68,7 +75,17 @@ class HostPortAllocator:
         for component in components:
             for key, transport, publish, wanted in published_ports(component):
                 port = await self._allocate_one(
-                    app, key, transport, publish, wanted, provider, bound_by_app, claims, dry_run, released_keys
+                    app,
+                    key,
+                    transport,
+                    publish,
+                    wanted,
+                    provider,
+                    bound_by_app,
+                    claims,
+                    dry_run,
+                    released_keys,
+                    (preferred or {}).get(key),
                 )
                 fault_injection.crash_if_fault_armed("port.claimed")
                 claims[port, transport] = (app, key)
@@ -130,6 +147,7 @@ class HostPortAllocator:
         claims: dict[HostPort, tuple[str, str]],
         dry_run: bool,
         released_keys: Collection[str],
+        preferred: int | None,
     ) -> int:
         async def is_usable(port: int) -> bool:
             host_port = (port, transport)
@@ -149,7 +167,13 @@ class HostPortAllocator:
             # Envoy keeps the socket of a removed UDP listener for ten minutes, and reuses it if the listener returns.
             # The check for a private address ignores the sockets of gateways.
             may_linger = owned and transport == "udp" and _has_local_gateway(provider)
-            return may_linger and await host.is_host_port_free(port, transport, published=False)
+            may_yield = (
+                transport == "tcp"
+                and port in self.policy.gateway_ports
+                and self._is_lent
+                and await self._is_lent(provider.info.id)
+            )
+            return bool(may_linger or may_yield) and await host.is_host_port_free(port, transport, published=False)
 
         async def try_claim(port: int) -> bool:
             """Claim the port. This can fail if another application claimed it after `claims` was read."""
@@ -169,7 +193,7 @@ class HostPortAllocator:
             raise _port_taken_error(app, key, wanted, await self._describe_holder(app, holder))
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
         pool, policy = self._select_range(provider)
-        for port in filter(policy.allows, _candidates(wanted, current, pool)):
+        for port in filter(policy.allows, _candidates(wanted, current or preferred, pool)):
             if await try_claim(port):
                 return port
         raise PortTaken(

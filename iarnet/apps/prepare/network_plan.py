@@ -2,7 +2,7 @@
 
 A provider that runs part of an application serves all of its components. Its gateway forwards the traffic for
 instances on other providers through tunnels. So does a provider that only publishes a component's ports, or that
-runs another application which may connect to this one.
+runs another application which may connect to this one, and so does each witness (decision 0301).
 """
 
 from abc import ABC, abstractmethod
@@ -11,10 +11,15 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Protocol
 
-from iarnet.apps.prepare.entry_providers import EntryProviderSelector, IsReachable, unpublish_host_specific_ports
+from iarnet.apps.prepare.entry_providers import (
+    EntryProviderSelector,
+    IsReachable,
+    has_forwardable_port,
+    unpublish_host_specific_ports,
+)
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.snapshot import AppStateSnapshot
-from iarnet.errors import PortTaken, ProviderRefused
+from iarnet.errors import InsufficientCapacity, PortTaken, ProviderRefused
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.domains import Domain
@@ -71,7 +76,9 @@ class NetworkingRequest:
         domains: The application's domains.
         entry_providers: The provider whose host is each component's address. The planner sets it.
         public_hosts: The host of published ports on each provider that has native services. The planner sets it.
-        client_providers: The providers that serve the application only for other applications. The planner sets it.
+        client_providers: The providers that serve the application only for other applications, or for its
+            domains. The planner sets it.
+        ingress_providers: The providers that publish all of the application's ports. The planner sets it.
     """
 
     revision: Revision
@@ -88,14 +95,16 @@ class NetworkingRequest:
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     public_hosts: Mapping[str, str] = field(default_factory=dict)
     client_providers: Collection[str] = ()
+    ingress_providers: Collection[str] = ()
 
     @cached_property
     def components_by_provider(self) -> dict[str, set[str]]:
         """The components on each provider after the change, including those outside its scope.
 
-        An entry provider or a client provider is listed even if nothing runs on it.
+        An entry, client or ingress provider is listed even if nothing runs on it.
         """
-        found: dict[str, set[str]] = {id: set() for id in (*self.entry_providers.values(), *self.client_providers)}
+        serving = (*self.entry_providers.values(), *self.client_providers, *self.ingress_providers)
+        found: dict[str, set[str]] = {id: set() for id in serving}
         found |= {id: {*self.placement.list_components(id)} for id in self.placement.provider_ids}
         unfinished, active = {spec.name for spec in self.snapshot.specs}, self.snapshot.active
         untouched = [i for i in self.snapshot.actual if i.name in unfinished and not self.includes(i.component)]
@@ -170,8 +179,12 @@ class ProviderNetworkPlan:
 class Networking(Protocol):
     """A way in which the instances on a provider reach each other and are published."""
 
-    async def allocate_ports(self, request: NetworkingRequest, provider_id: str) -> tuple[dict[str, int], list[str]]:
+    async def allocate_ports(
+        self, request: NetworkingRequest, provider_id: str, chosen: HostPortsByProvider, /
+    ) -> tuple[dict[str, int], list[str]]:
         """Claim the host ports on one provider, and return them by ledger key, with notes for the user.
+
+        `chosen` are the ports that the change has claimed on other providers so far.
 
         Raises:
             PortTaken: A required host port is in use.
@@ -194,12 +207,14 @@ class NetworkPlan:
     """An application's networking on all of its providers.
 
     `stale_components` must be replaced, because their instances would not resolve another component's name.
+    `warnings` explain which providers were left out; the planner adds them to `notes` at the end.
     """
 
     request: NetworkingRequest
     providers: Mapping[str, ProviderNetworkPlan]
     stale_components: Collection[str]
     notes: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
 
     def add_operations(
         self, operations: Sequence[Operation], kept: Sequence[KeptInstance], *, reroutes: bool = False
@@ -258,10 +273,13 @@ class NetworkPlanner:
             "native": self._native,
         }
 
-    async def plan(self, request: NetworkingRequest, clients: Collection[str] = ()) -> NetworkPlan:
+    async def plan(
+        self, request: NetworkingRequest, clients: Collection[str] = (), ingress: Collection[str] = ()
+    ) -> NetworkPlan:
         """Plan the networking on every provider that runs part of the application, and claim its host ports.
 
-        `clients` are the reachable providers of the applications that may connect to this one.
+        `clients` are the reachable providers of the applications that may connect to this one. `ingress` are
+        those that serve its domains and publish its ports even without a replica, as far as they can.
 
         Raises:
             PortTaken: A required host port is in use.
@@ -272,7 +290,30 @@ class NetworkPlanner:
             request.snapshot, request.components_by_provider, request.controller_ids, self._is_reachable
         )
         entries = await selector.select(request.revision.components, request.scope)
-        request = replace(request, entry_providers=entries)
+        plan = await self._plan_with_entries(replace(request, entry_providers=entries), clients)
+        return await self._add_ingress(plan, ingress)
+
+    async def _add_ingress(self, plan: NetworkPlan, provider_ids: Collection[str]) -> NetworkPlan:
+        """Add the providers one by one. One that can't publish a port still serves, and none fails the change."""
+        request, notes = plan.request, list(plan.warnings)
+        served = {service.provider_id for service in request.snapshot.services}
+        for id in sorted(provider_ids) if any(each.ports.after for each in plan.providers.values()) else ():
+            if request.rolling_back and id not in served:
+                continue  # it may be why the change has failed
+            attempts = {
+                "published": replace(plan.request, ingress_providers=(*plan.request.ingress_providers, id)),
+                "served": replace(plan.request, client_providers=(*plan.request.client_providers, id)),
+            }
+            for loss, extended in attempts.items():
+                try:
+                    plan = await self._plan(extended)
+                    break
+                except (PortTaken, ProviderRefused, InsufficientCapacity) as error:
+                    notes.append(f"{WARNING_PREFIX}{request.revision.app} is not {loss} on {id}: {error.message}")
+        return replace(plan, notes=(*plan.notes, *notes))
+
+    async def _plan_with_entries(self, request: NetworkingRequest, clients: Collection[str]) -> NetworkPlan:
+        entries = request.entry_providers
         try:
             return await self._plan_with_clients(request, clients)
         except (PortTaken, ProviderRefused) as error:
@@ -284,7 +325,7 @@ class NetworkPlanner:
             notes = (
                 f"{WARNING_PREFIX}{name} is not published on {id}: {error.message}" for name, id in forwarded.items()
             )
-            return replace(plan, notes=(*plan.notes, *notes))
+            return replace(plan, warnings=(*plan.warnings, *notes))
 
     async def _plan_with_clients(self, request: NetworkingRequest, clients: Collection[str]) -> NetworkPlan:
         """Add the client providers one by one, so that one which is refused does not cut off the others."""
@@ -304,7 +345,7 @@ class NetworkPlanner:
                     message = f"The bound applications on {id} would lose their connection: {error.message}"
                     raise ProviderRefused(message, where=error.where, hint=error.hint) from error
                 notes.append(f"{WARNING_PREFIX}applications on {id} cannot reach {app}: {error.message}")
-        return replace(plan, notes=(*plan.notes, *notes))
+        return replace(plan, warnings=tuple(notes))
 
     async def _plan(self, request: NetworkingRequest) -> NetworkPlan:
         _require_tunnels(request)
@@ -315,7 +356,7 @@ class NetworkPlanner:
         host_ports: dict[str, dict[str, int]] = {}
         notes: list[str] = []
         for id, strategy in strategies.items():
-            host_ports[id], port_notes = await strategy.allocate_ports(request, id)
+            host_ports[id], port_notes = await strategy.allocate_ports(request, id, host_ports)
             notes += port_notes
         plans = {id: await strategy.plan(request, id, host_ports) for id, strategy in strategies.items()}
         _require_firewall(request, plans)
@@ -346,7 +387,9 @@ class _HostNetworking(ABC):
         self._providers = providers
         self._ports = ports
 
-    async def allocate_ports(self, request: NetworkingRequest, provider_id: str) -> tuple[dict[str, int], list[str]]:
+    async def allocate_ports(
+        self, request: NetworkingRequest, provider_id: str, chosen: HostPortsByProvider
+    ) -> tuple[dict[str, int], list[str]]:
         """Claim host ports for the components that are placed here or have their entry here."""
         app, snapshot = request.revision.app, request.snapshot
         if provider_id not in snapshot.active:
@@ -360,7 +403,14 @@ class _HostNetworking(ABC):
             request.dry_run,
             snapshot.untouched_components(request.scope),
             has_domains=bool(request.domains),
+            preferred=await self._list_shared_ports(request, chosen) if request.revision.witnesses else None,
         )
+
+    async def _list_shared_ports(self, request: NetworkingRequest, chosen: HostPortsByProvider) -> dict[str, int]:
+        """Return the number that each port has elsewhere. All addresses of a DNS name must answer on the same one."""
+        claims = await self._ports.list_claims(request.revision.app)
+        planned = {key: port for ports in reversed([*chosen.values()]) for key, port in ports.items()}
+        return planned | {key: port for (_, key), (port, _) in sorted(claims.items(), reverse=True)}
 
     async def plan(
         self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
@@ -480,7 +530,9 @@ class NativeNetworking:
                 hosts[id] = PENDING_PUBLIC_HOST
         return hosts
 
-    async def allocate_ports(self, request: NetworkingRequest, provider_id: str) -> tuple[dict[str, int], list[str]]:
+    async def allocate_ports(
+        self, request: NetworkingRequest, provider_id: str, _chosen: HostPortsByProvider, /
+    ) -> tuple[dict[str, int], list[str]]:
         """Claim node ports, or choose the ports of load balancers, which need no claim."""
         app, snapshot = request.revision.app, request.snapshot
         port_range = request.get_capabilities(provider_id).host_port_range
@@ -549,6 +601,11 @@ def _list_placed_or_forwarded(request: NetworkingRequest, provider_id: str) -> l
     """Return the change's components that are placed on a provider or have their entry there."""
     placed = request.placement.list_components(provider_id)
     forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
+    if provider_id in request.ingress_providers:
+        served = {port.component for port in request.snapshot.served_ports(provider_id)}
+        running = {name for names in request.components_by_provider.values() for name in names}
+        published = (c.name for c in request.revision.components if c.name in running and has_forwardable_port(c))
+        forwarded |= {name for name in published if request.includes(name) or name not in served}
     return [c for c in request.revision.components if c.name in placed or c.name in forwarded]
 
 

@@ -52,6 +52,7 @@ class AppStateSnapshot:
         aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
         completed_jobs: The versions of each job that have run.
         problems: The result of the last smoke test.
+        adopter_id: For an adopted application, the ID of this node.
         takeover: For an adopted application, which components are known not to run elsewhere.
     """
 
@@ -75,6 +76,7 @@ class AppStateSnapshot:
     aliases: Mapping[str, str] = field(default_factory=dict)
     completed_jobs: Mapping[str, JobHistory] = field(default_factory=dict)
     problems: tuple[Problem, ...] = ()
+    adopter_id: str = ""
     takeover: Takeover | None = None
 
     @property
@@ -169,6 +171,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         completed_jobs=app.completed_jobs,
         problems=app.problems,
         takeover=takeover,
+        adopter_id=adoption.claim.controller_id if adoption else "",
         former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
         aliases=list_provider_aliases([s.info for s in states.values()], adoption.aliases) if adoption else {},

@@ -1,6 +1,7 @@
 """The `domains` commands."""
 
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Annotated
 
@@ -36,14 +37,15 @@ _DomainArgument = Annotated[
 
 
 def list_domains(ctx: typer.Context, app: AppFilterArgument = None) -> None:
-    """List domains and the state of their certificates."""
+    """List domains, the state of their certificates, and the DNS records to create."""
     session = get_session(ctx)
     found = _fetch_domains(session, app)
     if session.output.json:
         return session.output.print_json({"domains": found})
     if not found:
         return session.output.print_text("No domains. Add one with `iarnet domains create -a APP DOMAIN COMPONENT`.")
-    return session.output.print_table(_COLUMNS, [_row(d) for d in found])
+    session.output.print_table(_COLUMNS, [_row(d) for d in found])
+    return _print_dns_records(session, found, session.output.print_text)
 
 
 def add_domain(
@@ -87,6 +89,8 @@ def add_domain(
     if not detach:
         found = wait_for_certificate(session.client, found)
     session.output.print_result(found, f"{found['url']} -> {_format_target(found)}: {found['state']}")
+    if not session.output.json:
+        _print_dns_records(session, [found], session.output.print_note)
     trust = UNTRUSTED_CA_NOTE if (found["certificate"], found["state"]) == ("internal", "ready") else ""
     for text, style in ((found["problem"], "red"), (found["warning"], "yellow"), (trust, "yellow")):
         if text:
@@ -143,6 +147,16 @@ def wait_for_certificate(client: ApiClient, domain: schemas.DomainView) -> schem
             )
         domain = found[0]
     return domain
+
+
+def _print_dns_records(session: CliSession, domains: list[schemas.DomainView], write: Callable[[str], None]) -> None:
+    """Print the records in the format of a zone file (RFC 1035, 5.1), and why a node has none."""
+    if records := [f"  {r['name']}. IN {r['type']} {r['value']}" for d in domains for r in d["dns_records"]]:
+        write("\n".join(["DNS records to create:", *records]))
+    for domain in domains:
+        for server in (each for each in domain["servers"] if each["problem"] not in domain["problem"]):
+            note = f"{domain['host']} is not served on {server['node']}: {server['problem']}"
+            session.output.print_note(note, style="yellow")
 
 
 def _row(domain: schemas.DomainView) -> tuple[object, ...]:

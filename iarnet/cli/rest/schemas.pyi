@@ -1160,6 +1160,13 @@ class DeviceStatus(TypedDict):
 
 
 @final
+class DnsRecord(TypedDict):
+    name: str
+    type: Literal['A', 'AAAA']
+    value: str
+
+
+@final
 class DomainBody(TypedDict):
     app: str
     component: str
@@ -1169,6 +1176,14 @@ class DomainBody(TypedDict):
     key: NotRequired[str | None]
     allow_http: NotRequired[bool]
     redirect_to: NotRequired[str | None]
+
+
+@final
+class DomainServer(TypedDict):
+    node: str
+    provider: str
+    addresses: NotRequired[list[str]]
+    problem: NotRequired[str]
 
 
 @final
@@ -1188,6 +1203,8 @@ class DomainView(TypedDict):
     issuer: NotRequired[str]
     not_before: NotRequired[str | None]
     not_after: NotRequired[str | None]
+    servers: NotRequired[list[DomainServer]]
+    dns_records: NotRequired[list[DnsRecord]]
 
 
 @final
@@ -5971,6 +5988,7 @@ class Plan(TypedDict):
     smoke_tests: NotRequired[list[str]]
     placement: NotRequired[Placement]
     entry_providers: NotRequired[dict[str, str]]
+    ingress_providers: NotRequired[list[str]]
     image_pins: NotRequired[dict[str, ImagePin]]
     notes: NotRequired[list[str]]
     warnings: NotRequired[list[AnalysisWarning]]

@@ -87,6 +87,7 @@ class AdoptionService:
             message = f"{claim.app} was adopted by node {winner} at the same time."
             raise StaleEpoch(message, where=claim.app, hint=f"Manage it on {winner}.")
         await self._context.host.attach_providers(claim.origin_id)
+        await self._context.host.watch_certificates(await self._context.store.domains.list(claim.app))
         await self._wait_for_providers(claim.app, credentials.member.id)
         return AdoptResult(
             app=claim.app,

@@ -114,6 +114,7 @@ async def read_app_state(
         endpoints=tuple(await store.traffic.list_endpoints(app.name)),
         mesh=(await store.traffic.list_meshes(app.name)).get(app.name),
         entry_providers=await load_entry_providers(store, app.name, services),
+        default_domains=tuple(each for each in await store.domains.list(app.name) if each.is_default),
         secrets=await _read_secrets(secrets, app.name, {*list_secret_names(app, revision), *passwords}),
         resource=resource and resource.model_copy(update={"health": None, "preview": None, "configured_by": ""}),
         bound_resources=tuple(bound),

@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from iarnet.models.control import ControlClaim
+from iarnet.models.domains import Certificate, Domain
 from iarnet.models.network import Peer
 from iarnet.network.base import SealingCredentials
 
@@ -37,6 +38,12 @@ class ControlHost(Protocol):
 
     async def request_healing(self, app: str) -> None:
         """Have an application's health watch restore its revision. A missing watch is ignored."""
+
+    def validate_certificate(self, chain: str, key: str, host: str) -> Certificate:
+        """Return the record of a PEM chain and its key. Raises `InvalidCertificate`."""
+
+    async def watch_certificates(self, domains: Sequence[Domain]) -> None:
+        """Start to renew the certificates of domains, or delete the keys of those that no longer exist."""
 
     async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
         """Stop managing an application that another node controls, and delete its records. Idempotent."""

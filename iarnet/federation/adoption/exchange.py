@@ -13,6 +13,7 @@ from pydantic import ValidationError
 from iarnet.errors import AlreadyExists, Forbidden, IarnetError, InvalidInput, NotFound
 from iarnet.federation.adoption.app_state import find_upload, pack_upload, read_app_state, read_credentials
 from iarnet.federation.adoption.context import ControlContext
+from iarnet.federation.adoption.domains import read_certificates
 from iarnet.federation.adoption.records import sign_record, sign_sealed_record, verify_record
 from iarnet.federation.adoption.voters import update_restart_terms
 from iarnet.models.app import App
@@ -333,6 +334,7 @@ class RecordExchange:
         is_confided = member.admin or audience.admin_ids <= audience.trusted_ids
         update = {
             "credentials": await read_credentials(context.secrets, state) if is_confided else {},
+            "certificates": await read_certificates(context, app.name, member.id) if is_confided else {},
             "trusted_nodes": tuple(
                 sorted({member.id, *audience.trusted_ids, *(entry.trusted_nodes if entry else ())})
             ),

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from iarnet.models.app import App
 from iarnet.models.provider import ProviderState
+from iarnet.models.traffic import Service
 from iarnet.store.base import Store
 
 
@@ -20,11 +21,19 @@ async def can_use_member(store: Store, app: App, node_id: str, states: Mapping[s
     instances = await store.instances.list(app=app.name)
     if any(nodes.get(each.provider_id) == node_id for each in instances):
         return False
-    serving = {nodes.get(each.provider_id) for each in await store.traffic.list_services(app.name)}
-    if serving and node_id not in serving and any(each.id == node_id for each in revision.witnesses):
+    services = await store.traffic.list_services(app.name)
+    served = {_describe(each) for each in services if nodes.get(each.provider_id) == node_id}
+    # A witness has missed the deployments during its absence.
+    if served != {*map(_describe, services)} and any(each.id == node_id for each in revision.witnesses):
         return True
     return any(each.state == "lost" for each in instances) or any(
         len({nodes.get(each.provider_id) for each in instances if each.component == component.name}) == 1
         for component in revision.components
         if component.replicas > 1 and component.placement and component.placement.spread
     )
+
+
+def _describe(service: Service) -> tuple[str, str]:
+    """Return the part of a service that is the same on all providers."""
+    location = {"provider_id", "address", "address_index", "subnet", "bridge", "host_port", "host_ip", "public_host"}
+    return service.name, service.model_dump_json(exclude=location)

@@ -20,6 +20,7 @@ from iarnet.federation.adoption.app_state import (
     name_adopted_credential,
 )
 from iarnet.federation.adoption.context import ControlContext
+from iarnet.federation.adoption.domains import restore_domains
 from iarnet.federation.adoption.losses import find_target_obstacle
 from iarnet.models.access import Resource
 from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET, BackupTarget
@@ -119,7 +120,7 @@ class StateImport:
             "external_endpoints": (),
         }
         await writer.complete(configuration.model_copy(update=update), self.state.revision)
-        return writer.notes
+        return [*writer.notes, *await restore_domains(context, self.state)]
 
     def _list_secret_names(self) -> list[str]:
         """Leave out the secrets of the bound resources that IARNet runs, which come with their own records."""

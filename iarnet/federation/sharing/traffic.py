@@ -24,8 +24,9 @@ from iarnet.errors import (
     ProviderRefused,
     StaleEpoch,
 )
+from iarnet.federation.sharing.domains import DomainIntake
 from iarnet.federation.sharing.scoped_provider import MemberScope, MemberScopes, run_to_completion
-from iarnet.models.app_traffic import AppTraffic, BorrowedTraffic
+from iarnet.models.app_traffic import BORROWED_APP_PREFIX, AppTraffic, BorrowedTraffic
 from iarnet.models.base import Value
 from iarnet.models.firewall import MAX_RULES, AppLink
 from iarnet.models.lease import HostPort
@@ -33,6 +34,7 @@ from iarnet.models.network import Member
 from iarnet.models.peer_traffic import (
     CONFIGURE_GATEWAY,
     DESCRIBE_GATEWAY,
+    MAX_DOMAINS,
     MAX_REQUEST_BYTES,
     QUERY_GATEWAY,
     ConfigureRequest,
@@ -68,7 +70,10 @@ _ENDPOINT_NAME = r"[a-z0-9][a-z0-9-]{0,120}(@[a-z0-9-]{1,63})?"
 class BorrowedGateways:
     """Answers the calls of `PeerGateway`. The scope always comes from the authenticated caller."""
 
-    def __init__(self, scopes: MemberScopes, store: TrafficRepository, gateways: Gateways) -> None:
+    def __init__(
+        self, scopes: MemberScopes, store: TrafficRepository, gateways: Gateways, intake: DomainIntake
+    ) -> None:
+        self._intake = intake
         self._scopes = scopes
         self._leases = scopes.leases
         self._store = store
@@ -90,7 +95,7 @@ class BorrowedGateways:
         """
         request = _parse(ConfigureRequest, payload)
         scope = await self._scopes.get_scope(member, provider_id)
-        response = await run_to_completion(self._configure_if_leased(scope, request))
+        response = await run_to_completion(self._configure_if_leased(scope, request, member))
         return response.model_dump_json().encode()
 
     async def query(self, member: Member, provider_id: str, payload: bytes) -> bytes:
@@ -100,9 +105,12 @@ class BorrowedGateways:
         leases = await self._leases.list_scope(scope.scope)
         names = {name_borrowed_app(lease): lease.app for lease in leases if lease.app in request.apps}
         names = {name: app for name, app in names.items() if not scope.find_control_refusal(app)}
-        response = (
-            await _query(self._gateways.get(scope.scope.provider_id), request, names) if names else QueryResponse()
-        )
+        if not names:
+            response = QueryResponse()
+        elif request.kind == "domains":
+            response = QueryResponse(domains=await self._explain_domains(scope.scope.provider_id, min(names)))
+        else:
+            response = await _query(self._gateways.get(scope.scope.provider_id), request, names)
         return response.model_dump_json(exclude_defaults=True).encode()
 
     async def describe(self, member: Member, provider_id: str, payload: bytes) -> bytes:
@@ -122,6 +130,7 @@ class BorrowedGateways:
             with suppress(GatewayUnavailable):
                 await self._gateways.get(lease.scope.provider_id).refresh(name)
         await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, ())
+        await self._intake.delete_unused_keys(lease, ())
 
     async def resume_endpoints(self, lease: PeerLease, is_ready: Callable[[str], Awaitable[bool]]) -> None:
         """Activate the endpoints that a silent controller has suspended, which it does when a host shuts down.
@@ -149,18 +158,34 @@ class BorrowedGateways:
         with suppress(GatewayUnavailable):  # as in `remove`
             await self._gateways.get(lease.scope.provider_id).refresh(name)
 
-    async def _configure_if_leased(self, scope: MemberScope, request: ConfigureRequest) -> ConfigureResponse:
+    async def _explain_domains(self, provider_id: str, name: str) -> dict[str, str]:
+        """Return why each domain of a borrowed app is not served, or "" if it is."""
+        gateway, domains = self._gateways.get(provider_id), self._intake.domains
+        borrowed, refusals = await self._store.get_borrowed(name), (await domains.select(provider_id)).refusals
+        errors, bind_errors = await gateway.domain_errors(), await gateway.ingress_bind_errors()
+        return {
+            each.spec.host: refusals.get((name, each.spec.host))
+            or errors.get(each.spec.host)
+            or " ".join(bind_errors[port] for port in sorted(domains.list_ports(each)) if port in bind_errors)
+            for each in (borrowed.domains if borrowed else ())
+        }
+
+    async def _configure_if_leased(
+        self, scope: MemberScope, request: ConfigureRequest, member: Member
+    ) -> ConfigureResponse:
         if refusal := scope.find_control_refusal(request.app):
             raise refusal
         if not any(each.app == request.app and each.is_open for each in await self._leases.list_scope(scope.scope)):
             return ConfigureResponse()
         async with scope.hold_lease(request.app) as lease, scope.lock_network(request.app):
             try:
-                return await self._configure(scope, lease, request)
+                return await self._configure(scope, lease, request, member)
             except (ProviderRefused, PortTaken) as error:
                 raise GatewayRefused(error.message, where=error.where, hint=error.hint) from error
 
-    async def _configure(self, scope: MemberScope, lease: PeerLease, request: ConfigureRequest) -> ConfigureResponse:
+    async def _configure(
+        self, scope: MemberScope, lease: PeerLease, request: ConfigureRequest, member: Member
+    ) -> ConfigureResponse:
         name, gateway = name_borrowed_app(lease), self._gateways.get(lease.scope.provider_id)
         before = await self._store.get_borrowed(name)
         if request.epoch < (newest := max(lease.epoch, before.epoch if before else 0)):
@@ -174,24 +199,40 @@ class BorrowedGateways:
         previous = before.traffic if before else AppTraffic()
         traffic = await self._admit(scope, lease, request, previous) if request.traffic.services else AppTraffic()
         await self._claim_new_ports(scope, lease, traffic, previous)
+        old_domains = before.domains if before else ()
+        domains = await self._intake.admit(
+            lease,
+            request.domains if traffic.services else (),
+            old_domains,
+            host=scope.partition.provider,
+            limit=_limit_domains(traffic),
+        )
         stored = BorrowedTraffic(
             name=name,
             provider_id=lease.scope.provider_id,
             epoch=request.epoch,
             version=request.version,
             traffic=traffic,
+            origin_id=lease.scope.origin_id,
+            app=lease.app,
+            is_from_admin=member.admin,
+            domains=domains,
         )
         await self._store.put_borrowed(stored)
         try:
             await gateway.refresh(name)
         except GatewayRefused as error:
-            await self._store.put_borrowed(stored.model_copy(update={"traffic": previous}))
+            await self._store.put_borrowed(stored.model_copy(update={"traffic": previous, "domains": old_domains}))
             await gateway.refresh(name)
+            await self._intake.delete_unused_keys(lease, old_domains)
             await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, _list_host_ports(previous))
             message, where = (text.replace(name, lease.app) for text in (error.message, error.where))
             raise GatewayRefused(message, where=where, hint=error.hint) from error
         await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, _list_host_ports(traffic))
-        if traffic.links:  # other apps depend on the listeners, so they must outlast a reservation
+        if domains != old_domains:
+            await self._intake.delete_unused_keys(lease, domains)
+        # Clients depend on these listeners even if no instance runs here, so they must outlast a reservation.
+        if traffic.links or (traffic.imported and (domains or _list_host_ports(traffic))):
             await self._leases.activate(lease.id, lease.epoch)
         return ConfigureResponse()
 
@@ -247,7 +288,7 @@ class BorrowedGateways:
 
 def name_borrowed_app(lease: PeerLease) -> str:
     """Return the name of a lease's app on this node's gateway. It has the form of any other app name."""
-    return f"lease-{sha256(lease.id.encode()).hexdigest()[:32]}"
+    return f"{BORROWED_APP_PREFIX}{sha256(lease.id.encode()).hexdigest()[:32]}"
 
 
 def _parse(kind: type[Request], payload: bytes) -> Request:
@@ -310,6 +351,12 @@ def _count_route_entries(traffic: AppTraffic) -> int:
     return count
 
 
+def _limit_domains(traffic: AppTraffic) -> int:
+    """Return how many domains an app may have. Each has its own copy of the routes and the allowed sources."""
+    entries = _count_route_entries(traffic) + sum(len(service.allowed_sources) for service in traffic.services)
+    return max(1, min(MAX_DOMAINS, _MAX_ROUTE_ENTRIES // max(entries, 1)))
+
+
 def _localize(request: ConfigureRequest, lease: PeerLease) -> AppTraffic:
     """Replace every name that selects an app or a provider. No imported endpoint can then pass as a local one."""
     app, own, traffic = name_borrowed_app(lease), lease.scope.provider_id, request.traffic
@@ -328,7 +375,11 @@ def _localize(request: ConfigureRequest, lease: PeerLease) -> AppTraffic:
             for each in traffic.tunnels.participants
         }
         participants = tuple(each.model_copy(update={"provider_id": id}) for id, each in by_id.items())
-        tunnels = AppTunnels(id=f"{lease.scope.origin_id}/{lease.app}", participants=participants)
+        tunnels = AppTunnels(
+            id=f"{lease.scope.origin_id}/{lease.app}",
+            participants=participants,
+            fails_fast=traffic.tunnels.fails_fast,
+        )
     return AppTraffic(
         services=tuple(service.model_copy(update={"app": app, "provider_id": own}) for service in traffic.services),
         endpoints=tuple(rename(endpoint, own) for endpoint in traffic.endpoints),
@@ -415,6 +466,6 @@ async def _query(gateway: Gateway, request: QueryRequest, apps: dict[str, str]) 
             return QueryResponse(
                 breakers=tuple(b.model_copy(update={"service": restore_service(b.service)}) for b in found)
             )
-        case "bind_errors":
+        case _:
             errors = [item for name in apps for item in (await gateway.service_bind_errors(name)).items()]
             return QueryResponse(bind_errors={restore_service(service): error for service, error in errors})

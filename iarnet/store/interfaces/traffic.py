@@ -87,6 +87,10 @@ class TrafficRepository(Protocol):
         """Return the configuration of another node's app, if it has one."""
         ...
 
+    async def list_borrowed(self, provider_id: str) -> list[BorrowedTraffic]:
+        """Return the configurations of other nodes' apps on a provider."""
+        ...
+
     async def delete_borrowed(self, name: str) -> None:
         """Delete the configuration of another node's app. Unknown names are ignored."""
         ...

@@ -38,6 +38,27 @@ async def list_client_providers(store: Store, app: str, rules: Iterable[Firewall
     return frozenset(found)
 
 
+async def serves_without_instances(store: Store, app: str, provider_id: str) -> bool:
+    """Return whether a provider keeps an application's services even if none of its instances runs there.
+
+    That holds for an entry or a client provider, on a witness, and for the domains on an adopter's own machine.
+    """
+    entries = await load_entry_providers(store, app, await store.traffic.list_services(app))
+    if provider_id in {
+        *entries.values(),
+        *await list_client_providers(store, app, await store.firewall.list_rules(app)),
+    }:
+        return True
+    node_ids: set[str] = set()
+    with suppress(NotFound):
+        if (revision := await store.revisions.get(app, (await store.apps.get(app)).revision)) and revision.witnesses:
+            node_ids = {"", *(each.id for each in revision.witnesses)}
+    if await store.domains.list(app):
+        node_ids |= {each.claim.controller_id for each in await store.controls.list(app) if each.is_adopted_here}
+    states = await store.providers.list_states() if node_ids else []
+    return any(each.info.id == provider_id and each.info.node_id in node_ids for each in states)
+
+
 class ClientProviders:
     """Requests the changes that keep the client providers of applications in step with their sources."""
 
@@ -97,8 +118,7 @@ class ClientProviders:
         instances, services = await store.instances.list(app=app), await store.traffic.list_services(app)
         if not instances or provider_id not in {s.provider_id for s in services} - {i.provider_id for i in instances}:
             return False
-        clients = await list_client_providers(store, app, await store.firewall.list_rules(app))
-        return provider_id not in {*clients, *(await load_entry_providers(store, app, services)).values()}
+        return not await serves_without_instances(store, app, provider_id)
 
 
 def _needs_services(layout: AppLayout, rule: FirewallRule, provider: ProviderInfo) -> bool:

@@ -153,7 +153,9 @@ class GatewayMesh:
     async def _observe(self, gateway_ids: Collection[str]) -> None:
         """Update the participants and mark their gateways as outdated, if anything they depend on has changed."""
         traffic, states = self._store.traffic, await self._list_states()
-        statuses = {id: (state.status, state.info.capabilities.tunnels) for id, state in states.items()}
+        statuses = {
+            id: (s.status, s.info.capabilities.tunnels, s.info.trusted_with_secrets) for id, s in states.items()
+        }
         observed = (await traffic.get_version(), statuses, set(gateway_ids), self._get_node_id())
         if observed == self._observed:
             return
@@ -192,9 +194,10 @@ class GatewayMesh:
         """Return the providers whose gateways take part in an app, or none if it needs no tunnels."""
         serving = {service.provider_id for service in await self._store.traffic.list_services(app)}
         found = {id for id in serving if id in states and states[id].info.capabilities.tunnels}
-        # A peer never gets the key of a domain, and an Ingress serves only an app that is all in its cluster.
+        # A peer may refuse a domain, and an Ingress serves only an app that is all in its cluster. An adopter's own
+        # gateway takes part as a borrowed one.
         has_cluster = len(found) > 1 and any(_has_gateway_pods(states[id]) for id in found)
-        has_peer = any(states[id].info.node_id for id in found)
+        has_peer = any(states[id].info.node_id and not states[id].info.adopted_origin_id for id in found)
         if self._serves_domains and (has_peer or has_cluster) and await self._store.domains.list(app):
             found.add(self._local_id)
         return found if len(found) > 1 else set()
@@ -218,7 +221,7 @@ class GatewayMesh:
                 return None, None  # another node that shares the store controls these gateways
             known = {each.provider_id: each.gateway for each in before.tunnels.participants} if before else {}
             gateways = {id: gateway for id, gateway in (known | found).items() if id in wanted}
-            after = self._build_mesh(app, gateways, states, before) if gateways else None
+            after = await self._build_mesh(app, gateways, states, before) if gateways else None
             if after != before:
                 with suppress(NotFound):  # deleted in the meantime
                     await self._store.traffic.set_mesh(app, after)
@@ -244,7 +247,7 @@ class GatewayMesh:
                 raise result
         return {id: result for id, result in zip(new, results, strict=True) if isinstance(result, TunnelGateway)}
 
-    def _build_mesh(
+    async def _build_mesh(
         self,
         app: str,
         gateways: Mapping[str, TunnelGateway],
@@ -257,7 +260,9 @@ class GatewayMesh:
             for id, gateway in sorted(gateways.items())
         )
         lost = tuple(id for id in sorted(gateways) if self._is_lost(id, states))
-        return AppMesh(tunnels=AppTunnels(id=f"{origin}/{app}", participants=participants), lost=lost)
+        fails_fast = any(each.high_availability for each in await self._store.revisions.list(app, limit=1))
+        tunnels = AppTunnels(id=f"{origin}/{app}", participants=participants, fails_fast=fails_fast)
+        return AppMesh(tunnels=tunnels, lost=lost)
 
     def _is_lost(self, provider_id: str, states: Mapping[str, ProviderState]) -> bool:
         return provider_id in states and states[provider_id].status == "unreachable"
@@ -311,7 +316,7 @@ class GatewayMesh:
         The user did not ask for that, so a tunnel that does not work is reported as a warning instead.
         """
         running = {*plan.placement.provider_ids, *(each.provider_id for each in plan.kept)}
-        is_entry = provider_id in plan.entry_providers.values()
+        is_entry = provider_id in (*plan.entry_providers.values(), *plan.ingress_providers)
         return is_entry and provider_id not in running and not await self._store.domains.list(plan.app)
 
     async def _is_imported(self, endpoint: Endpoint, provider_id: str) -> bool:

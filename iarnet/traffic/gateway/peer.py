@@ -5,6 +5,7 @@ The owner's side is `iarnet.federation.sharing.traffic`.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
 from typing import TypeVar, cast
 
 from pydantic_core import from_json
@@ -20,19 +21,25 @@ from iarnet.errors import (
 )
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.base import Value
+from iarnet.models.domains import Domain, DomainSpec
 from iarnet.models.peer_traffic import (
     CONFIGURE_GATEWAY,
     DESCRIBE_GATEWAY,
+    MAX_CHALLENGES,
+    MAX_DOMAINS,
     QUERY_GATEWAY,
     ConfigureRequest,
     ConfigureResponse,
+    OfferedDomain,
     QueryKind,
     QueryRequest,
     QueryResponse,
 )
+from iarnet.models.provider import ProviderInfo
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
 from iarnet.providers.peer.codec import validate_result
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.stored_gateway import StoredGateway
@@ -50,15 +57,37 @@ _QUERY_TIMEOUT_S = 5.0
 class PeerGateway(StoredGateway):
     """A `Gateway` that sends each app's whole configuration to the provider's owner, which applies it to its Envoy.
 
-    It serves no domains, so no certificate's key leaves this node. Answers about anything that it did not configure
-    are dropped.
+    A domain with a certificate is part of it only while the owner, which `get_info` describes, may have its key.
+    Answers about anything that it did not configure are dropped.
     """
 
-    def __init__(self, store: Store, provider_id: str, call: CallPeer, mesh: GatewayMesh | None = None) -> None:
-        super().__init__(store.traffic, provider_id, mesh)
+    def __init__(
+        self,
+        store: Store,
+        secrets: SecretStore,
+        get_info: Callable[[], ProviderInfo],
+        call: CallPeer,
+        mesh: GatewayMesh | None = None,
+    ) -> None:
+        super().__init__(store.traffic, get_info().id, mesh)
+        self._domains = store.domains
+        self._secrets = secrets
+        self._get_info = get_info
+        self._was_trusted = get_info().trusted_with_secrets
         self._apps = store.apps
         self._call = call
         self._sent_version = 0
+
+    async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
+        """Send the stored configuration. A change of trust alters it without a change in the store."""
+        if self._was_trusted != (is_trusted := self._get_info().trusted_with_secrets):
+            self._was_trusted, self._version = is_trusted, None
+        await super().refresh(app, within_s)
+
+    async def query_domains(self, app: str) -> dict[str, str]:
+        """Return, for each host that the owner has received, why it does not serve it, or "" if it does."""
+        found = (await self._query("domains", [app])).domains
+        return {host: "".join(filter(str.isprintable, reason[:500])) for host, reason in found.items()}
 
     async def describe_tunnel(self, app: str = "") -> TunnelGateway:
         """Ask the owner how its gateway is reached and recognized."""
@@ -105,19 +134,42 @@ class PeerGateway(StoredGateway):
         return rejected | {service: error for service, error in found.items() if service in known}
 
     async def ingress_bind_errors(self) -> dict[int, str]:
-        """Return no errors: a peer serves none of this node's domains."""
+        """Return no errors: `query_domains` reports them."""
         return {}
 
     async def domain_errors(self) -> dict[str, str]:
-        """Return no errors: a peer serves none of this node's domains."""
+        """Return no errors: a domain that one peer refuses has not failed. See `query_domains`."""
         return {}
 
     async def _read(self, app: str) -> AppTrafficConfig:
-        return _to_config(await self._store.get_app_traffic(app, self._provider_id))
+        config = _to_config(await self._store.get_app_traffic(app, self._provider_id))
+        return await self._add_domains(config, await self._domains.list(app)) if config.services else config
 
     async def _read_all(self) -> dict[str, AppTrafficConfig]:
         stored = await self._store.list_app_traffic(self._provider_id)
-        return {app: config for app, traffic in stored.items() if (config := _to_config(traffic)).services}
+        domains = await self._domains.list()
+        return {
+            app: await self._add_domains(config, [each for each in domains if each.app == app])
+            for app, traffic in stored.items()
+            if (config := _to_config(traffic)).services
+        }
+
+    async def _add_domains(self, config: AppTrafficConfig, domains: Collection[Domain]) -> AppTrafficConfig:
+        offered: list[OfferedDomain] = []
+        challenges = await self._domains.list_challenges() if domains else []
+        for domain in domains:
+            certificate = None if domain.certificate == "none" else await self._domains.get_certificate(domain.host)
+            if may_serve(self._get_info(), domain) and len(offered) < MAX_DOMAINS:
+                spec = DomainSpec(**domain.model_dump(include=set(DomainSpec.model_fields)))
+                pending = tuple(each for each in challenges if each.host == domain.host)[:MAX_CHALLENGES]
+                offered.append(OfferedDomain(spec=spec, certificate=certificate, challenges=pending))
+        return config.model_copy(update={"offered": tuple(offered)})
+
+    async def _add_key(self, domain: OfferedDomain) -> OfferedDomain:
+        if domain.certificate:
+            with suppress(NotFound):  # it was just renewed or removed, so another configuration follows
+                return domain.model_copy(update={"key": await self._secrets.get(domain.certificate.key)})
+        return domain
 
     async def _deliver(self, app: str, config: AppTrafficConfig, before: AppTrafficConfig, within_s: float) -> None:
         try:
@@ -125,10 +177,16 @@ class PeerGateway(StoredGateway):
         except NotFound:
             return  # the owner removes the configuration together with the app's network
         traffic = AppTraffic(**{name: getattr(config, name) for name in AppTraffic.model_fields})
+        domains = tuple([await self._add_key(each) for each in config.offered])
         for _ in range(2):  # after a restart of this node, the first answer tells which version the owner has
             self._sent_version += 1
             request = ConfigureRequest(
-                app=app, provider_id=self._provider_id, epoch=epoch, version=self._sent_version, traffic=traffic
+                app=app,
+                provider_id=self._provider_id,
+                epoch=epoch,
+                version=self._sent_version,
+                traffic=traffic,
+                domains=domains,
             )
             response = await self._request(CONFIGURE_GATEWAY, request, ConfigureResponse, _CHANGE_TIMEOUT_S)
             if not response.newer_version:
@@ -170,6 +228,11 @@ class PeerGateway(StoredGateway):
             # Only a configuration that the owner has judged counts as rejected. Anything else is sent again.
             raised = GatewayRefused if isinstance(error, BadRequest) else GatewayUnavailable
             raise raised(error.message, where=where, hint=error.hint or hint) from error
+
+
+def may_serve(info: ProviderInfo, domain: Domain) -> bool:
+    """Return whether a domain has no private key, or the provider's owner is trusted with it."""
+    return domain.certificate == "none" or info.trusted_with_secrets
 
 
 def _list_listener_names(app: str, config: AppTrafficConfig) -> list[str]:

@@ -6,6 +6,7 @@ from types import MappingProxyType
 import structlog
 
 from iarnet.models.app_traffic import AppTraffic
+from iarnet.models.peer_traffic import OfferedDomain
 from iarnet.models.traffic import Service
 from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 
@@ -13,9 +14,13 @@ log = structlog.get_logger()
 
 
 class AppTrafficConfig(AppTraffic):
-    """An app's stored traffic configuration on one provider, and whether this gateway serves domains for it."""
+    """An app's stored traffic configuration on one provider, and whether this gateway serves domains for it.
+
+    `offered` are the domains for a peer's gateway, without their keys.
+    """
 
     has_domains: bool = False
+    offered: tuple[OfferedDomain, ...] = ()
 
     def resolve_routes(self) -> list[ResolvedRoute[Service]]:
         """Resolve each route against the current services and endpoints."""

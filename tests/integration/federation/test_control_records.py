@@ -53,6 +53,7 @@ from iarnet.models.control import (
     derive_adoption_epoch,
 )
 from iarnet.models.credential import CredentialScope
+from iarnet.models.domains import Certificate, Domain
 from iarnet.models.image import BuildRequest
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import Peer
@@ -133,6 +134,12 @@ class Node:
 
     async def scan_target(self, project: str, name: str) -> None:
         """Do nothing: the targets do not exist."""
+
+    def validate_certificate(self, chain: str, key: str, host: str) -> Certificate:
+        raise NotImplementedError
+
+    async def watch_certificates(self, domains: Sequence[Domain]) -> None:
+        pass
 
     async def request_healing(self, app: str) -> None:
         """Do nothing: the applications are stopped."""

@@ -51,7 +51,7 @@ async def test_adds_updates_and_removes_domain(client: httpx.AsyncClient, shop: 
         "allow_http": False,
     }
     expected |= {"redirect_to": None, "url": "http://shop.example.org", "state": "ready", "problem": ""}
-    expected |= {"is_default": False}
+    expected |= {"is_default": False, "servers": [], "dns_records": []}
     expected |= {"warning": "", "issuer": "", "not_before": None, "not_after": None}
     assert created.json() == expected
     assert (await client.get(base, params={"app": "shop"})).json() == {"domains": [expected]}

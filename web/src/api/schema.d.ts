@@ -12357,6 +12357,27 @@ export interface components {
             provider: components["schemas"]["AdvertisedProvider"];
         };
         /**
+         * DnsRecord
+         * @description A DNS record that leads to a gateway.
+         */
+        DnsRecord: {
+            /**
+             * Name
+             * @example shop.example.org
+             */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "A" | "AAAA";
+            /**
+             * Value
+             * @example 192.0.2.10
+             */
+            value: string;
+        };
+        /**
          * DomainBody
          * @description A domain's target and TLS configuration.
          *
@@ -12407,12 +12428,36 @@ export interface components {
             domains: components["schemas"]["DomainView"][];
         };
         /**
+         * DomainServer
+         * @description A gateway that takes part in a domain's application. It serves the domain unless there is a `problem`.
+         */
+        DomainServer: {
+            /** Node */
+            node: string;
+            /** Provider */
+            provider: string;
+            /**
+             * Addresses
+             * @default []
+             * @example [
+             *       "192.0.2.10"
+             *     ]
+             */
+            addresses: string[];
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+        };
+        /**
          * DomainView
          * @description Status of a domain.
          *
          *     `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
          *     reports an upcoming failure, such as an expiring certificate. The node manages a domain that `is_default`, and
-         *     the console's, which has no `app`.
+         *     the console's, which has no `app`. `servers` are the gateways that take part in its application, and
+         *     `dns_records` lead to those that serve it.
          */
         DomainView: {
             /**
@@ -12475,6 +12520,16 @@ export interface components {
             not_before: string | null;
             /** Not After */
             not_after: string | null;
+            /**
+             * Servers
+             * @default []
+             */
+            servers: components["schemas"]["DomainServer"][];
+            /**
+             * Dns Records
+             * @default []
+             */
+            dns_records: components["schemas"]["DnsRecord"][];
         };
         /**
          * Draft
@@ -16501,7 +16556,8 @@ export interface components {
          *     `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
          *     `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
          *     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
-         *     whose host is its address. `image_pins` has the digest or ID of each component's prebuilt image, where known.
+         *     whose host is its address, and `ingress_providers` publish all ports of a highly available application.
+         *     `image_pins` has the digest or ID of each component's prebuilt image, where known.
          *     `settings` lists how the application's settings differ from its `iarnet.yaml`. `declared` has the digests of the
          *     file's entries, unless they are already recorded. `smoke_tests` names the components that are tested afterward.
          */
@@ -16567,6 +16623,11 @@ export interface components {
             entry_providers: {
                 [key: string]: string;
             };
+            /**
+             * Ingress Providers
+             * @default []
+             */
+            ingress_providers: string[];
             /**
              * Image Pins
              * @default {}

@@ -1,6 +1,6 @@
 """Translation of Envoy's rejections (xDS NACKs) of ingress resources into user-facing errors."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 import structlog
 
@@ -36,9 +36,13 @@ class IngressRejectionReporter:
         """Return the error of each domain that Envoy rejected, by hostname."""
         return {error.where: error.message for error in self._host_errors()}
 
-    def report_new(self) -> GatewayRefused | None:
-        """Log the rejections that have not been reported yet, and return the first of them."""
-        errors = [*(error for _, error in self._port_errors()), *self._host_errors()]
+    def report_new(self, ignored: Collection[str] = ()) -> GatewayRefused | None:
+        """Log the rejections that have not been reported yet, and return the first of them.
+
+        `ignored` are the hosts and the listeners whose rejections are to fail no change.
+        """
+        errors = [error for key, error in self._port_errors() if key not in ignored]
+        errors += [error for error in self._host_errors() if error.where not in ignored]
         new = [error for error in errors if error.where not in self._reported]
         self._reported = {error.where for error in errors}
         for error in new:

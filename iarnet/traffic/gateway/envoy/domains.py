@@ -1,17 +1,20 @@
 """Synchronization of the shared HTTP and HTTPS listeners with the domains and certificates in the store."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
 import structlog
 from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
 from iarnet.errors import GatewayRefused, IarnetError
+from iarnet.models.app_traffic import BORROWED_APP_PREFIX
 from iarnet.models.domains import Certificate, Domain
 from iarnet.secrets.base import SecretStore
 from iarnet.store.interfaces.traffic import DomainRepository
+from iarnet.traffic.gateway.borrowed_domains import DomainSelection
 from iarnet.traffic.gateway.envoy.config.ingress_listeners import (
     HTTP_INGRESS,
     HTTPS_INGRESS,
@@ -42,12 +45,16 @@ class IngressDomainSync:
         ingress: IngressConfig,
         *,
         is_local: bool = True,
+        select_borrowed: Callable[[], Awaitable[DomainSelection]] | None = None,
     ) -> None:
         """Create the synchronizer.
 
         Only the gateway with `is_local` handles the domains of apps that it does not serve, by returning an error
-        page.
+        page. `select_borrowed` returns the domains that it serves for other nodes.
         """
+        self._select_borrowed = select_borrowed
+        self._borrowed = DomainSelection()
+        self._only_borrowed: set[str] = set()
         self._domains = domains
         self._secrets = secrets
         self._ads = ads
@@ -65,11 +72,13 @@ class IngressDomainSync:
 
     async def apps_with_domains(self) -> set[str]:
         """Return the names of the apps that have a domain."""
-        return {domain.app for domain in await self._domains.list()}
+        return {domain.app for domain in await self._domains.list()} | (await self._load_borrowed()).apps
 
     async def has_domains(self, app: str) -> bool:
         """Return whether an app has a domain."""
-        return bool(await self._domains.list(app))
+        if await self._domains.list(app):
+            return True
+        return app.startswith(BORROWED_APP_PREFIX) and app in (await self._load_borrowed()).apps
 
     def preload_app(self, app: str, app_resources: AppXdsResources, *, has_domains: bool) -> None:
         """Register an app's resources before the xDS server starts."""
@@ -98,6 +107,8 @@ class IngressDomainSync:
             GatewayUnavailable: Envoy did not respond in time.
         """
         before, rejection = self._apps.get(app, AppXdsResources((), {})), None
+        if any(each.host_port in (self._ingress.http, self._ingress.https) for each in app_resources.services):
+            await self.follow_borrowed(within_s)  # borrowers yield the port first
         if has_domains or app in self._apps:
             await self._put_and_wait(app, _with_old_clusters(before.resources, app_resources.resources), within_s)
             self._apps[app] = app_resources
@@ -129,7 +140,12 @@ class IngressDomainSync:
             ]
             await self._exclude_rejected(before, within_s)
             self._applied_key_names = self._stored_key_names
-            return self._rejections.report_new() if any(changed) else None
+            return self._rejections.report_new(self._only_borrowed) if any(changed) else None
+
+    async def follow_borrowed(self, within_s: float) -> None:
+        """Apply a new decision about borrowed domains. It depends on port claims, which have no traffic version."""
+        if self._borrowed.apps and await self._load_borrowed() != self._borrowed:
+            await self.refresh(within_s)
 
     async def exclude_rejected_domains(self, within_s: float) -> None:
         """Exclude the domains that Envoy rejected after it connected. Raises `GatewayUnavailable`.
@@ -138,7 +154,7 @@ class IngressDomainSync:
         """
         async with self._lock:
             await self._exclude_rejected((), within_s)
-            self._rejections.report_new()
+            self._rejections.report_new(self._only_borrowed)
 
     def ingress_bind_errors(self) -> dict[int, str]:
         """Return the bind error of each ingress port that can't be opened. Binding is retried continuously."""
@@ -152,21 +168,33 @@ class IngressDomainSync:
     async def _build_ingress(self) -> dict[str, XdsResources]:
         """Build the ingress resources, HTTPS first because HTTP redirects to it."""
         stored = [d for d in await self._domains.list(with_console=True) if self._is_local or self._serves(d.app)]
-        domains = {d.host: d.model_copy(update={"problem": ""}) for d in stored}
+        borrowed = self._borrowed = await self._load_borrowed()
+        # A host is in both only if this node has adopted its app, whose services then have the borrowed name.
+        foreign = {d.host: d for d in borrowed.domains}
+        own = {d.host: d.model_copy(update={"problem": ""}) for d in stored if d.host not in foreign}
+        domains = own | foreign
         builder = VirtualHostBuilder(self._ingress, domains, self._apps)
-        pairs, challenges = await self._load_key_pairs(domains), await self._domains.list_challenges()
+        certificates = [c for c in await self._domains.list_certificates() if c.host in own]
+        pairs = await self._load_key_pairs(domains, [*certificates, *borrowed.certificates])
+        challenges = [*(c for c in await self._domains.list_challenges() if c.host in own), *borrowed.challenges]
+        is_needed = {HTTP_INGRESS: bool(own), HTTPS_INGRESS: not own.keys().isdisjoint(pairs)}
+        self._only_borrowed = {*foreign, *(key for key in is_needed if not is_needed[key])}
         self._has_challenges = bool(challenges)
         return {
             HTTPS_INGRESS: build_https_ingress(builder, pairs),
             HTTP_INGRESS: build_http_ingress(builder, pairs, challenges),
         }
 
+    async def _load_borrowed(self) -> DomainSelection:
+        return await self._select_borrowed() if self._select_borrowed else DomainSelection()
+
     def _serves(self, app: str) -> bool:
         return app in self._apps and bool(self._apps[app].services)
 
-    async def _load_key_pairs(self, domains: Mapping[str, Domain]) -> dict[str, TlsKeyPair]:
-        certificates = [c for c in await self._domains.list_certificates() if c.host in domains]
-        certificates = [c for c in certificates if domains[c.host].certificate != "none"]
+    async def _load_key_pairs(
+        self, domains: Mapping[str, Domain], stored: Sequence[Certificate]
+    ) -> dict[str, TlsKeyPair]:
+        certificates = [c for c in stored if domains[c.host].certificate != "none"]
         self._stored_key_names, self._certificate_errors = {c.host: c.key for c in certificates}, {}
         loaded = {c.key: self._key_pairs.get(c.key) or await self._load_key_pair(c) for c in certificates}
         self._key_pairs = {key: pair for key, pair in loaded.items() if pair}
@@ -180,7 +208,7 @@ class IngressDomainSync:
         try:
             pair = TlsKeyPair(certificate.chain, await self._secrets.get(certificate.key))
             await asyncio.to_thread(_verify_key_pair, pair)
-        except (IarnetError, ValueError, TypeError) as error:
+        except (IarnetError, ValueError, TypeError, UnsupportedAlgorithm, x509.InvalidVersion) as error:
             log.error("certificate is unusable", host=certificate.host, problem=str(error))
             self._certificate_errors[certificate.host] = f"its certificate is unusable: {error}"
             return None

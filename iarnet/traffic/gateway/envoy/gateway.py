@@ -213,6 +213,7 @@ class EnvoyGateway(StoredGateway):
     async def _refresh_domains(self, within_s: float, *, is_changed: bool = True) -> GatewayRefused | None:
         if is_changed:
             return await self._domains.refresh(within_s)
+        await self._domains.follow_borrowed(within_s)
         await self._domains.exclude_rejected_domains(within_s)
         return None
 

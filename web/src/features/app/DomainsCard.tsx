@@ -98,11 +98,19 @@ export function DomainsCard() {
 
 function DomainRow({ domain, onRemove }: { domain: Schemas["DomainView"]; onRemove: () => void }) {
   const t = useT();
-  const note = domain.problem || domain.warning;
+  const unserved = domain.servers
+    .filter((server) => !domain.problem.includes(server.problem))
+    .map((server) => t("domains.unserved", { node: server.node, problem: server.problem }));
+  const note = [domain.problem || domain.warning, ...unserved].join(" ").trim();
   return (
     <tr>
       <Td className="font-medium">
         {domain.host.startsWith("*") ? domain.host : <ExternalLink href={domain.url}>{domain.host}</ExternalLink>}
+        {domain.dns_records.map((record) => (
+          <p key={record.value} className="text-xs font-normal text-muted">
+            {t("domains.record", { type: record.type, value: record.value })}
+          </p>
+        ))}
       </Td>
       <Td className="whitespace-nowrap">
         {domain.redirect_to

@@ -25,8 +25,7 @@ from iarnet.traffic.gateway.envoy.stats import circuit_breakers, parser
 CONNECT_TIMEOUT_S = 1
 """Instances are one bridge away, so one that takes longer to connect is down and the next one is tried."""
 
-_REMOTE_CONNECT_TIMEOUT_S = 2
-"""Reaching a remote instance takes three round trips between the gateways."""
+_REMOTE_TIMEOUT_S, _SHORT_REMOTE_TIMEOUT_S = 2, 1.2
 
 UPSTREAM_IDLE_TIMEOUT_S = 1
 """Idle timeout of reusable connections to instances.
@@ -124,6 +123,14 @@ class RemoteAddress(NamedTuple):
     udp_port: int = 0
 
 
+def get_remote_timeout_s(fails_fast: bool) -> float:
+    """Return how long another gateway may take to answer. A new connection needs three round trips.
+
+    With `fails_fast`, a request that meets a silent host in each of two tiers is delayed by less than 3 s.
+    """
+    return _SHORT_REMOTE_TIMEOUT_S if fails_fast else _REMOTE_TIMEOUT_S
+
+
 def cluster_name(service: Service, revision: int | None = None) -> str:
     """Return the name of a service's Envoy cluster, or of the cluster for one of its revisions."""
     return service.name if revision is None else f"{service.name}@r{revision}"
@@ -145,6 +152,7 @@ def build_cluster(
     ejection: OutlierDetection | None = None,
     health_log: Path | None = None,
     has_tunnels: bool = False,
+    fails_fast: bool = False,
     session_affinity: SessionAffinity | None = None,
     keep_alive: bool = False,
 ) -> Any:
@@ -159,6 +167,7 @@ def build_cluster(
         ejection: Outlier detection by 5xx responses, which replaces ejection on connection failures.
         health_log: File to which Envoy appends health check events.
         has_tunnels: Whether the cluster may have remote endpoints.
+        fails_fast: See `get_remote_timeout_s`.
         session_affinity: With `client-ip`, endpoints are chosen by consistent hashing.
         keep_alive: Whether a connection to an instance carries more than one request. With gRPC, it always does.
     """
@@ -174,7 +183,7 @@ def build_cluster(
         metadata=stats_inclusion_metadata(stat_names),
         type="EDS",
         eds_cluster_config={"eds_config": {"ads": {}, "resource_api_version": "V3"}},
-        connect_timeout=timedelta(seconds=_REMOTE_CONNECT_TIMEOUT_S if has_handshake else CONNECT_TIMEOUT_S),
+        connect_timeout=timedelta(seconds=get_remote_timeout_s(fails_fast) if has_handshake else CONNECT_TIMEOUT_S),
         # LEAST_REQUEST picks the less busy of two random endpoints: slow ones get less, and long-lived connections
         # spread evenly.
         lb_policy="RING_HASH" if session_affinity == "client-ip" else "LEAST_REQUEST",

@@ -23,7 +23,13 @@ from envoy.extensions.upstreams.http.v3.http_protocol_options_pb2 import HttpPro
 
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, PortProtocol, Service
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.traffic.gateway.envoy.config.clusters import IMMEDIATE_HEALTH, NO_LIMITS, TCP_KEEPALIVE, RemoteAddress
+from iarnet.traffic.gateway.envoy.config.clusters import (
+    IMMEDIATE_HEALTH,
+    NO_LIMITS,
+    TCP_KEEPALIVE,
+    RemoteAddress,
+    get_remote_timeout_s,
+)
 from iarnet.traffic.gateway.envoy.config.listeners import (
     LARGEST_DATAGRAM,
     TCP_CONNECT_ATTEMPTS,
@@ -51,7 +57,6 @@ _UDP_PORTS = range(61_001, 65_536)  # above Linux's ephemeral ports
 _LOOPBACK_ONLY = build_interface_options("lo")
 # While a gateway fails this check, connecting to its endpoints' listeners fails at once, so services try others.
 _GATEWAY_CHECK = {
-    "timeout": timedelta(seconds=2),
     "interval": timedelta(milliseconds=500),
     "no_traffic_interval": timedelta(milliseconds=250),
     "no_traffic_healthy_interval": timedelta(seconds=1),
@@ -72,6 +77,7 @@ class Tunnel:
     own_key_hash: str
     remote: TunnelGateway
     transport: str
+    fails_fast: bool = False
 
     @property
     def cluster(self) -> str:
@@ -109,6 +115,7 @@ def build_gateway_cluster(tunnel: Tunnel) -> Any:
         sni=tunnel.server_name,
         max_session_keys={"value": 0},
     )
+    timeout = timedelta(seconds=get_remote_timeout_s(tunnel.fails_fast))
     is_udp = tunnel.transport == "udp"
     version = {"http2_protocol_options": HTTP2_OPTIONS} if is_udp else {"http_protocol_options": {}}
     options = HttpProtocolOptions(explicit_http_config=version)
@@ -120,7 +127,7 @@ def build_gateway_cluster(tunnel: Tunnel) -> Any:
         load_assignment={"cluster_name": tunnel.cluster, "endpoints": groups},
         connect_timeout=timedelta(seconds=_CONNECT_TIMEOUT_S),
         circuit_breakers=NO_LIMITS,
-        health_checks=[{**_GATEWAY_CHECK, "http_health_check": request}],
+        health_checks=[{**_GATEWAY_CHECK, "timeout": timeout, "http_health_check": request}],
         common_lb_config=IMMEDIATE_HEALTH,
         close_connections_on_host_health_failure=True,
         upstream_connection_options={"tcp_keepalive": TCP_KEEPALIVE},

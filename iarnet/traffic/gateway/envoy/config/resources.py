@@ -119,6 +119,7 @@ def build_xds_resources(
             check=service.health,
             health_log=health_log,
             has_tunnels=tunnels is not None,
+            fails_fast=bool(tunnels and tunnels.fails_fast),
             **_resilience_options(service),
         )
         serving = [e for e in endpoints_by_component[service.component] if e.serves(service)]
@@ -138,6 +139,7 @@ def build_xds_resources(
                 http2=False,
                 check=service.health,
                 has_tunnels=tunnels is not None,
+                fails_fast=bool(tunnels and tunnels.fails_fast),
                 **_resilience_options(service),
             )
             built[ENDPOINTS_TYPE][http1_name] = build_load_assignment(
@@ -176,7 +178,14 @@ def _add_tunnel_resources(
             inbound = build_inbound_cluster(service, endpoint, upstreams.get(endpoint.instance, endpoint.address))
             built[CLUSTER_TYPE][inbound.name] = inbound
             continue
-        tunnel = Tunnel(service.app, tunnels.id, own_key_hash, gateways[endpoint.provider_id], service.transport)
+        tunnel = Tunnel(
+            service.app,
+            tunnels.id,
+            own_key_hash,
+            gateways[endpoint.provider_id],
+            service.transport,
+            tunnels.fails_fast,
+        )
         built[CLUSTER_TYPE][tunnel.cluster] = build_gateway_cluster(tunnel)
         if service.protocol in HTTP_PROTOCOLS:
             name = tunnel.connect_pool

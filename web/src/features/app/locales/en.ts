@@ -228,7 +228,9 @@ export const en = {
   },
   domains: {
     title: "Domains",
-    description: "Point the domain's DNS record at this node to serve a component under it.",
+    description: "Create the DNS records listed under a domain to serve a component under it.",
+    record: "DNS record: {{type}} {{value}}",
+    unserved: "Not served on {{node}}: {{problem}}",
     add: "Add domain",
     host: "Domain",
     target: "Target",

@@ -228,7 +228,9 @@ export const zh: Translation<typeof en> = {
   },
   domains: {
     title: "域名",
-    description: "将域名的 DNS 记录指向本节点，即可通过该域名访问组件。",
+    description: "创建域名下列出的 DNS 记录，即可通过该域名访问组件。",
+    record: "DNS 记录：{{type}} {{value}}",
+    unserved: "{{node}} 未提供此域名：{{problem}}",
     add: "添加域名",
     host: "域名",
     target: "目标",
