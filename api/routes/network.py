@@ -329,10 +329,20 @@ async def trust_recovery_key(
     dependencies=_MANAGE,
 )
 async def change_access_list(
-    list_name: AccessListName, body: AccessListBody, membership: MembershipDep, principal: PrincipalDep
+    list_name: AccessListName,
+    body: AccessListBody,
+    membership: MembershipDep,
+    principal: PrincipalDep,
+    context: ContextDep,
 ) -> MembershipStatus:
     """Change whom this node connects with or trusts with secrets. The change persists and overrides the settings."""
-    await membership.change_list(list_name, add=body.add, remove=body.remove, actor=principal.name)
+    remove, adoption = body.remove, context.adoption if list_name == "trust" else None
+    if adoption:
+        unlisted = adoption.select_inherited_trust(remove) - {*membership.describe().trust}
+        remove = [node for node in remove if node not in unlisted]
+    await membership.change_list(list_name, add=body.add, remove=remove, actor=principal.name)
+    if adoption:
+        await adoption.withdraw_trust(body.remove)
     return membership.describe()
 
 

@@ -72,6 +72,7 @@ async def load_drain_plan(context: ApiContext, source: ProviderState, target: Pr
             )
         except (Conflict, InsufficientCapacity) as error:
             remaining.append(DrainRemainder(kind="application", name=app, reason=error.message, hint=error.hint))
+    remaining += await _list_adopted_apps(store, source)
     return DrainPlan(
         provider_id=id,
         moves=tuple(moves),
@@ -108,6 +109,23 @@ async def _load_states(store: Store, apps: set[str]) -> list[MoveState]:
         with suppress(NotFound):  # volumes outlive their application
             states.append(await load_move_state(store, app))
     return states
+
+
+async def _list_adopted_apps(store: Store, source: ProviderState) -> list[DrainRemainder]:
+    """Return the applications on the same engine that have a provider of their own, because they were adopted."""
+    ids = [
+        state.info.id for state in await store.providers.list_states() if state.info.is_adopted_part_of(source.info)
+    ]
+    found = {(each.app, id) for id in ids for each in await store.instances.list(provider_id=id)}
+    return [
+        DrainRemainder(
+            kind="application",
+            name=app,
+            reason=f"It was adopted, and runs on {id}.",
+            hint=f"Run `iarnet providers drain {id}`.",
+        )
+        for app, id in sorted(found)
+    ]
 
 
 async def _list_tasks(store: Store, provider_id: str) -> list[DrainRemainder]:

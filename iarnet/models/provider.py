@@ -196,6 +196,11 @@ class ProviderInfo(Value):
         """The origin whose adopted applications are the only ones to use the provider, or "" for this node's own."""
         return split_remote_id(self.remote_id)[1]
 
+    def is_adopted_part_of(self, other: "ProviderInfo") -> bool:
+        """Return whether this provider holds adopted applications on the peer's provider `other`."""
+        provider_id, origin_id = split_remote_id(self.remote_id)
+        return bool(origin_id) and (self.node_id, provider_id) == (other.node_id, other.remote_id)
+
 
 def _require_numbers(value: object) -> object:
     """Validate numbers here rather than on each `Resources` field, because placement creates thousands of them."""

@@ -166,5 +166,7 @@ def _add_pools(states: list[ProviderState], pools: list[Pool]) -> list[ProviderS
 
 def _add_cordons(states: list[ProviderState], cordons: set[str]) -> list[ProviderState]:
     """Set `is_cordoned`, replacing what was stored with a state."""
+    cordoned = [state.info for state in states if state.info.id in cordons]
+    cordons = cordons | {s.info.id for s in states if any(map(s.info.is_adopted_part_of, cordoned))}
     flags = ((state, state.info.id in cordons or state.info.is_cordoned_by_owner) for state in states)
     return [s if s.is_cordoned == flag else s.model_copy(update={"is_cordoned": flag}) for s, flag in flags]

@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+from collections.abc import Collection
 from contextlib import suppress
 
 from pydantic import ValidationError
@@ -109,6 +110,22 @@ class AdoptionService:
         return bool(
             claim.epoch or is_admin or host.is_trusted_with_secrets(claim.controller_id, claim.controller_name)
         )
+
+    def select_inherited_trust(self, nodes: Collection[str]) -> set[str]:
+        """Return those of the names and IDs that an earlier controller of an adopted application has trusted."""
+        inherited = {id for entry in self._context.table.list_entries() for id in entry.trusted_nodes}
+        return {node for node in nodes if self._resolve_nodes([node]) & inherited}
+
+    async def withdraw_trust(self, nodes: Collection[str]) -> None:
+        """Stop trusting members, given by name or ID, with the secrets of the adopted applications."""
+        ids = self._resolve_nodes(nodes)
+        async with self._context.table.lock:
+            for entry in (each for each in self._context.table.list_entries() if ids & {*each.trusted_nodes}):
+                kept = tuple(id for id in entry.trusted_nodes if id not in ids)
+                await self._context.table.save(entry.model_copy(update={"trusted_nodes": kept}))
+
+    def _resolve_nodes(self, nodes: Collection[str]) -> set[str]:
+        return {*nodes, *(peer.info.id for peer in self._context.host.list_peers() if peer.info.name in nodes)}
 
     async def _describe_app(self, credentials: SealingCredentials, claim: ControlClaim) -> AdoptableApp:
         refusal, notes = "", tuple[str, ...]()

@@ -72,6 +72,8 @@ def _list_other_losses(state: AppState) -> Iterator[str]:
         yield f"The secret {name} has no recorded value. Store it with `iarnet env secrets set {name}`."
     if state.environment_of:
         yield f"{app} is no longer an environment of {state.environment_of}, and inherits no further variables."
+    for pool in sorted({c.placement.pool for c in state.revision.components if c.placement and c.placement.pool}):
+        yield f"The pool {pool} is not carried over. Create one with that name on the adopter."
     if state.bound_apps:
         yield f"A binding of {app} works only once its application is adopted too: {', '.join(state.bound_apps)}."
     for each in state.bound_resources:

@@ -23,3 +23,12 @@ async def test_cordon_outlives_the_state_but_not_the_registration(store: SqlStor
     await store.providers.register(ProviderRegistration(id="box", name="Box", type="docker"))
     await store.providers.unregister("box")
     assert not await save_and_check(store, clock)
+
+
+async def test_cordon_of_a_peer_covers_its_adopted_applications(store: SqlStore, clock: ManualClock) -> None:
+    state = provider_state(clock)
+    for id, node_id, remote_id in (("a", "a", "docker"), ("a-1", "a", "docker@x"), ("b-1", "b", "docker@x")):
+        info = state.info.model_copy(update={"id": id, "node_id": node_id, "remote_id": remote_id})
+        await store.providers.save_state(state.model_copy(update={"info": info}))
+    await store.providers.set_cordoned("a", is_cordoned=True)
+    assert {each.info.id for each in await store.providers.list_states() if each.is_cordoned} == {"a", "a-1"}

@@ -580,6 +580,10 @@ async def test_configuration_credentials_and_trust_follow_the_control_there_and_
             await wait_until(lambda old=old: not old.table.yielding)
         assert await old.store.resources.list_resources() == []
 
+    assert origin.adoption.select_inherited_trust(["owner", "stranger"]) == {"owner"}
+    await origin.adoption.withdraw_trust(["owner"])
+    assert origin.adoption.select_inherited_trust(["owner", "admin"]) == {"admin"}
+
 
 async def test_member_keeps_its_credentials_from_admin_nodes_that_it_does_not_trust(network: Network) -> None:
     admin = network.admin

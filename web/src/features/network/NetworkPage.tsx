@@ -17,6 +17,7 @@ import {
 } from "@/components";
 import { cn } from "@/lib/cn";
 import { useQueryParam } from "@/lib/hooks";
+import { AdoptionsCard } from "./AdoptionsCard";
 import { CreateTokenDialog } from "./CreateTokenDialog";
 import { EventsCard } from "./EventsCard";
 import { useT } from "./locales";
@@ -65,6 +66,7 @@ export default function NetworkPage() {
               <NetworkMap onSelect={select} className="border-b" />
               <NodeTable nodes={nodes} onSelect={select} />
             </Card>
+            {role === "admin" && can("app.adopt") && <AdoptionsCard />}
             <div className={cn("grid grid-cols-1 items-start gap-4", role === "admin" && "lg:grid-cols-[3fr_2fr]")}>
               <EventsCard />
               {role === "admin" && <TokensCard />}

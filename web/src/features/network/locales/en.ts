@@ -135,6 +135,17 @@ export const en = {
       "Every member closes its connections to this node and refuses its key from now on. This cannot be undone.",
     revoked: "Revoked {{name}}",
   },
+  adoptions: {
+    title: "Applications of other controllers",
+    description: "This node can adopt one whose controller is lost. The notes say what it would not get.",
+    running: "{{node}} is running",
+    lost: "{{node}} is lost",
+    refused: "Cannot be adopted here",
+    action: "Adopt",
+    label: "Adopt {{app}}",
+    confirm: "This node becomes its controller. Running instances are kept.",
+    done: "This node now controls {{app}}.",
+  },
   tokens: {
     title: "Join tokens",
     create: "Create join token",

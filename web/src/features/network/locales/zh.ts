@@ -127,6 +127,17 @@ export const zh: Translation<typeof en> = {
     revokeDescription: "所有成员都会断开与该节点的连接，并从此拒绝其密钥。此操作无法撤销。",
     revoked: "已吊销 {{name}}",
   },
+  adoptions: {
+    title: "其他控制节点的应用",
+    description: "应用的控制节点失联后，本节点可以接管它。备注列出了无法继承的内容。",
+    running: "{{node}} 正在运行",
+    lost: "{{node}} 已失联",
+    refused: "无法在此接管",
+    action: "接管",
+    label: "接管 {{app}}",
+    confirm: "本节点将成为它的控制节点。正在运行的实例会保留。",
+    done: "本节点现在控制 {{app}}。",
+  },
   tokens: {
     title: "加入令牌",
     create: "创建加入令牌",
