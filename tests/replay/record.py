@@ -447,7 +447,6 @@ async def record_adoption(recorder: Recorder) -> None:
     authority = load_authority(enrollment.authority_key, enrollment.authority)
     certificate = authority.issue(key.public_key(), "rack-2", admin=True, now=clock(), lifetime=timedelta(days=1))
     lost = Credentials(key, Enrollment(certificate=certificate, authority=authority.certificate), clock)
-    # An adopter's record, because that of an origin is kept only along with a lease.
     record = sign_record(lost, build_claim(lost, lost, app="meadow"), build_state("meadow"))
     store = await open_store(f"sqlite:///{running.data / 'iarnet.db'}", clock)
     await store.controls.save(ControlEntry(record=record))

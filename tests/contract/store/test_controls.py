@@ -5,8 +5,8 @@ import pytest
 from iarnet.errors import AlreadyExists
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment
+from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.source import GitSource
-from iarnet.models.traffic import Route, RouteBackend
 from iarnet.store.sql import SqlStore
 from tests.support.network.control_records import CREATED_AT, build_record, build_state
 from tests.support.network.network_credentials import InMemoryNetwork
@@ -38,17 +38,17 @@ async def test_keeps_one_entry_per_origin_and_application(store: SqlStore) -> No
 
 
 async def test_imports_all_of_an_application_or_nothing(store: SqlStore) -> None:
-    route = Route(id="canary", app="shop", component="web", to=(RouteBackend(component="web"),))
-    state = build_state().model_copy(update={"routes": (route,)})
-    await store.apps.create("bank", GitSource(url="https://example.com/bank"))
-    await store.traffic.put_route(route.model_copy(update={"app": "bank"}))
+    resource = ManagedResource(name="shop", type="redis", created_at=CREATED_AT)
+    state = build_state().model_copy(update={"resource": resource})
+    own = await store.apps.create("shop", GitSource(url="https://example.com/other"))
 
-    with pytest.raises(AlreadyExists, match="route"):
+    with pytest.raises(AlreadyExists, match="an application named shop"):
         await store.controls.import_app(build_entry(state), state, ADOPTION)
 
-    assert ([app.name for app in await store.apps.list()], await store.controls.list()) == (["bank"], [])
-    await store.apps.delete("bank")
+    assert await store.apps.list() == [own]
+    assert (await store.resources.list_resources(), await store.controls.list()) == ([], [])
+    await store.apps.delete("shop")
     await store.controls.import_app(entry := build_entry(state), state, ADOPTION)
     assert (await store.apps.list(), await store.controls.list()) == ([state.app], [entry])
-    assert await store.traffic.list_routes("shop") == [route]
+    assert await store.resources.list_resources() == [resource]
     assert await store.deployments.get_last_successful_epoch("shop") == ADOPTION.epoch

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.errors import DependencyCycle, InsufficientCapacity
+from iarnet.models.job import JobRun
 from iarnet.models.provider import ProviderCapabilities, ProviderState
 from iarnet.models.resources import MIB, ProviderLimits, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
@@ -51,6 +52,13 @@ def plan(queued: list[Task], states: Sequence[ProviderState], slots: int = 100, 
 def list_providers(queued: list[Task], active: list[Task], *states: ProviderState) -> list[str]:
     chosen = {each.task_id: each.provider_id for each in plan(queued, states, active=active)}
     return [chosen[task.id] for task in queued]
+
+
+def test_provider_of_adopted_applications_runs_only_their_jobs() -> None:
+    adopted = build_peer("far", limit_mib=100, share_mib=100, remote_id="local-docker@origin")
+    job, task = build_tasks(build_spec(placement={"providers": ["far"]}, count=2))
+    job = job.model_copy(update={"job": JobRun(app="shop", component="web")})
+    assert list_providers([job, task], [], adopted) == ["far", ""]
 
 
 def test_small_tasks_do_not_starve_a_large_one_but_start_elsewhere() -> None:
