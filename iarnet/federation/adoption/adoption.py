@@ -112,7 +112,7 @@ class AdoptionService:
         )
 
     def select_inherited_trust(self, nodes: Collection[str]) -> set[str]:
-        """Return those of the names and IDs that an earlier controller of an adopted application has trusted."""
+        """Select the node names and IDs that an earlier controller of an adopted application has trusted."""
         inherited = {id for entry in self._context.table.list_entries() for id in entry.trusted_nodes}
         return {node for node in nodes if self._resolve_nodes([node]) & inherited}
 

@@ -33,10 +33,7 @@ async def restore_domains(context: ControlContext, state: AppState) -> list[str]
             notes.append(f"The domain {domain.host} is not recovered. {error.message} {error.hint}")
     for domain in await domains.list(app):
         recorded = state.certificates.get(domain.host)
-        if (
-            not (recorded and await _store_certificate(context, domain, recorded))
-            and domain.certificate == "uploaded"
-        ):
+        if recorded and not await _store_certificate(context, domain, recorded) and domain.certificate == "uploaded":
             command = f"iarnet domains create -a {app} {domain.host} {domain.component} --replace"
             notes.append(f"{domain.host} has no certificate. Upload one with `{command} --cert FILE --key FILE`.")
     return notes

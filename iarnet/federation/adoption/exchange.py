@@ -49,7 +49,7 @@ log = structlog.get_logger()
 
 
 class _Audience(NamedTuple):
-    """What decides who gets the records and what they contain. A change publishes all of them again."""
+    """The facts that select the recipients and the content of records. A change publishes all of them again."""
 
     rotation: bytes = b""
     admin_ids: frozenset[str] = frozenset()

@@ -1,4 +1,4 @@
-"""What an adoption does not carry over. The same list is shown before and after it."""
+"""The losses of an adoption. The same list is shown before and after it."""
 
 from collections.abc import Iterator
 
@@ -70,6 +70,13 @@ def _list_other_losses(state: AppState) -> Iterator[str]:
     app, configuration = state.app.name, state.configuration
     for name in sorted(name for name, secret in state.secrets.items() if secret is None):
         yield f"The secret {name} has no recorded value. Store it with `iarnet env secrets set {name}`."
+    for domain in configuration.domains:
+        if domain.certificate == "uploaded" and domain.host not in state.certificates:
+            command = f"iarnet domains create -a {app} {domain.host} {domain.component} --replace"
+            yield (
+                f"The certificate of {domain.host} is not recorded. {_TRUST_REMEDY}. "
+                f"Otherwise upload it on the adopter with `{command} --cert FILE --key FILE`."
+            )
     if state.environment_of:
         yield f"{app} is no longer an environment of {state.environment_of}, and inherits no further variables."
     for pool in sorted({c.placement.pool for c in state.revision.components if c.placement and c.placement.pool}):
