@@ -166,7 +166,7 @@ class DeploymentRecordActivities:
         fault_injection.crash_if_fault_armed("deployment.finished")
         if app_exists:
             await self._release_unused(finish, running)
-            await self._wait_for_standby(finish)
+            await self._wait_for_replication(finish, running)
         if is_deleted:
             fault_injection.crash_if_fault_armed("app.deleted")
             for domain in domains:
@@ -197,11 +197,17 @@ class DeploymentRecordActivities:
             rollout=rollout,
         )
 
-    async def _wait_for_standby(self, finish: FinishChangeInput) -> None:
-        """Give the standby a moment to receive the change, so that it does not undo one that was reported as done."""
+    async def _wait_for_replication(self, finish: FinishChangeInput, running: list[Instance]) -> None:
+        """Give other nodes a moment to receive a change before it is reported as done.
+
+        Without its record, a standby would undo it, and an owner could not restart its instances after a reboot.
+        """
+        if self._replicate is None:
+            return
         app = await self._store.apps.get(finish.deployment.app)
-        revision = await self._store.revisions.get(app.name, app.revision) if self._replicate else None
-        if self._replicate and revision and revision.witnesses:
+        revision = await self._store.revisions.get(app.name, app.revision)
+        peers = {state.info.id for state in await self._store.providers.list_states() if state.info.node_id}
+        if (revision and revision.witnesses) or any(each.provider_id in peers for each in running):
             with suppress(TimeoutError):
                 async with asyncio.timeout(_REPLICATION_WAIT_S):
                     await self._replicate(app.name)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from iarnet.errors import AlreadyExists, NotFound
-from iarnet.models.app_traffic import AppTraffic
+from iarnet.models.app_traffic import AppTraffic, BorrowedTraffic
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
@@ -238,3 +238,13 @@ async def test_endpoint_changes_can_be_limited_to_one_provider(store: SqlStore) 
     await store.traffic.set_endpoint_state(here.instance, "draining", here.provider_id)
     await NoopGateway(store.traffic, here.provider_id).drain_endpoint(here.instance, 0)
     assert await store.traffic.list_endpoints() == [there]
+
+
+async def test_endpoint_addresses_are_those_of_own_and_borrowed_instances_on_one_provider(store: SqlStore) -> None:
+    await store.apps.create("shop", GIT)
+    for each in (endpoint(state="held"), endpoint("api", provider_id="cloud", address="10.210.8.3")):
+        await store.traffic.put_endpoint(each)
+    traffic = AppTraffic(endpoints=(endpoint(address="10.210.9.2"),), imported=(endpoint(address="10.210.9.3"),))
+    borrowed = BorrowedTraffic(name="lease-a", provider_id="box", epoch=1, version=1, traffic=traffic)
+    await store.traffic.put_borrowed(borrowed)
+    assert await store.traffic.list_endpoint_addresses("box") == {"10.210.8.2", "10.210.9.2"}
