@@ -424,7 +424,10 @@ class RecordExchange:
                 await self._context.host.release_app(entry.claim, is_origin=entry.is_origin)
             # The adopter must see the instances that its predecessor's last calls are still creating.
             if await self._context.leases.is_app_idle(*key):
-                self._context.table.yielding.discard(key)
+                # `accept` marks an application before it stores the new entry, which this call may not have seen.
+                async with self._context.table.lock:
+                    if self._context.table.find(key) is entry:
+                        self._context.table.yielding.discard(key)
 
     async def _delete_unused_entries(self) -> None:
         async with self._context.table.lock:

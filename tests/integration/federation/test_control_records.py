@@ -94,7 +94,7 @@ class Node:
         sharing = NodeSharing(
             settings, store, self.secrets, providers, name, now, notify=lambda _: pytest.fail("no lease is granted")
         )
-        self.table = sharing.controllers
+        self.table, self.leases = sharing.controllers, sharing.leases
         calls = LoopbackCalls(member.calls, member.methods, lambda: member.credentials.member)
         shared = (store, self.secrets, self.table, sharing.leases)
         self.sources = GitSourceStore(directory / name / "sources", allow_file=True)
@@ -480,6 +480,36 @@ async def test_returning_origin_yields_and_gets_the_name_back_after_the_deletion
     assert await origin.store.apps.create("shop", state.app.git)
     exchange.cancel()
     await asyncio.wait([exchange])
+
+
+async def test_controller_yields_although_a_pass_overlaps_the_arrival_of_the_adoption(
+    network: Network, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    origin, state, has_looked = network.owner, build_state(), asyncio.Event()
+    record = build_record(origin.member.credentials, state)
+    await origin.table.save(ControlEntry(record=record, role="controller", is_origin=True))
+    await origin.store.apps.create("shop", state.app.git)
+    adopter = network.admin.member.credentials
+    adoption = sign_record(adopter, build_claim(origin.member.credentials, adopter), None)
+
+    async def is_app_idle(*_: str) -> bool:
+        has_looked.set()
+        return True
+
+    async with asyncio.TaskGroup() as tasks:
+
+        async def transfer(_: ControlClaim) -> None:
+            tasks.create_task(run_pass())
+            await has_looked.wait()
+
+        async def run_pass() -> None:
+            await origin.exchange.controller.reconcile()
+
+        monkeypatch.setattr(origin.leases, "is_app_idle", is_app_idle)
+        monkeypatch.setattr(origin.leases, "transfer", transfer)
+        await origin.exchange.accept(adoption)
+
+    assert await origin.store.apps.list() == []
 
 
 GIT = GitSource(url="https://example.com/shop", credential="git")
