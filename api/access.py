@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 
 from iarnet.errors import Forbidden, NotFound
 from iarnet.models.access import LOCAL_ADMINISTRATOR, Action, Principal, Resource
+from iarnet.models.forwarded_requests import ForwardedPrincipal
 from iarnet.models.project import project_not_found_error
 
 Authenticator = Callable[[str], Awaitable[Principal | None]]
@@ -34,6 +35,8 @@ def authorize(principal: Principal, action: Action, resource: Resource) -> None:
     if principal.is_allowed(action, resource.project):
         return
     where = f"{resource.kind} {resource.name[:200]!r}" if resource.name else resource.kind
+    if isinstance(principal, ForwardedPrincipal):
+        raise principal.create_refusal(action, where)
     place = f" in the project {resource.project}" if resource.project and resource.kind != "project" else ""
     hint = "Ask an administrator for a role that has this permission; `iarnet admin roles ls` lists the roles."
     raise Forbidden(f"{principal.name} lacks the permission {action} on {where}{place}.", where=where, hint=hint)

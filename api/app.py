@@ -1,7 +1,7 @@
 """FastAPI application factory for a node's HTTP API."""
 
 import asyncio
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from fastapi import APIRouter, FastAPI
@@ -21,6 +21,7 @@ from api.middleware.audit import AuditMiddleware
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import MAX_PUBLIC_BODY_BYTES, BodyLimitMiddleware
 from api.middleware.client_version import ClientVersionMiddleware
+from api.middleware.forwarded_requests import ForwardingMiddleware, serve_forwarded_request
 from api.middleware.idempotency import IdempotencyMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.middleware.stream_revocation import StreamRevocationMiddleware
@@ -285,6 +286,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 BodyLimitMiddleware,
                 path_limits=public_limits | task_files.BODY_LIMITS | uploads.BODY_LIMITS | push.BODY_LIMITS,
             ),
+            Middleware(ForwardingMiddleware, routes=routes),
             Middleware(IdempotencyMiddleware, routes=routes),
         ],
     )
@@ -298,6 +300,8 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
     # `include_router` would rebuild every route, which takes longer than the rest of startup.
     app.router.routes.extend(routes)
     app.openapi = cache(build_openapi)  # type: ignore[method-assign]
+    if context.forwarding:
+        context.forwarding.handler = partial(serve_forwarded_request, app)
     return app
 
 

@@ -23,6 +23,7 @@ from iarnet.config.auth import AuthSettings
 from iarnet.config.sections import TemporalSettings
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.federation.adoption.adoption import AdoptionService
+from iarnet.federation.forwarded_requests import ApiForwarding
 from iarnet.federation.groups.service import GroupService
 from iarnet.federation.sharing.leases import LeaseService
 from iarnet.models.analysis import Analysis
@@ -68,6 +69,7 @@ class ApiContext:
         membership: None in a process that runs no network (`iarnet node api`).
         leases: None in a process that runs no network.
         adoption: None in a process that runs no network.
+        forwarding: None in a process that runs no network.
         groups: None in a process that runs no network.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
@@ -116,6 +118,7 @@ class ApiContext:
     membership: "Membership | None" = None
     leases: LeaseService | None = None
     adoption: AdoptionService | None = None
+    forwarding: ApiForwarding | None = None
     tasks: TaskService | None = None
     groups: GroupService | None = None
     gateway: Gateway | None = None

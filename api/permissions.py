@@ -283,6 +283,12 @@ def deny_if_undeclared(route: BaseRoute) -> BaseRoute:
     return APIRoute(route.path, deny, methods=route.methods, include_in_schema=False)
 
 
+def find_run_app(workflow_id: str) -> str:
+    """Return the application that a workflow ID names, or an empty string."""
+    prefix, _, rest = workflow_id.partition(".")
+    return rest.partition(".")[0] if prefix in _APP_WORKFLOW_ID_PREFIXES else ""
+
+
 def _list_dependencies(route: BaseRoute) -> list[params.Depends]:
     return route.dependencies if isinstance(route, APIRoute | APIWebSocketRoute) else []
 
@@ -331,6 +337,6 @@ async def _find_project(store: Store, resource: Resource) -> str | None:
     prefix, _, rest = resource.name.partition(".")
     if prefix in WORKFLOW_ID_PREFIXES.values():
         return await store.projects.find_project(Resource(kind="task", name=rest))
-    if prefix in _APP_WORKFLOW_ID_PREFIXES:
-        return await store.projects.find_project(Resource(kind="app", name=rest.partition(".")[0]))
+    if app := find_run_app(resource.name):
+        return await store.projects.find_project(Resource(kind="app", name=app))
     return None

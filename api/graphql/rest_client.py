@@ -1,19 +1,18 @@
 """Sends requests to the REST API within the process, through all of its middleware; see decision 0244."""
 
-import asyncio
 import json
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import quote
 
 from starlette.datastructures import Headers
 from starlette.requests import HTTPConnection
 from starlette.routing import Match
-from starlette.types import Message, Scope
+from starlette.types import Scope
 
 from api.errors import ProblemDetails
+from api.in_process import call_in_process, create_scope
 from api.middleware.auth import read_subprotocol_token
 from iarnet.errors import InvalidInput
 
@@ -71,45 +70,12 @@ class RestClient:
 
     @asynccontextmanager
     async def _open(self, request: RestRequest) -> AsyncIterator[AsyncIterator[bytes]]:
-        """Yield the body of a successful response. `httpx.ASGITransport` would wait for the end of a stream."""
-        scope, is_closed = self._create_scope(request), asyncio.Event()
-        unread: list[Message] = [{"type": "http.request", "body": request.body}]
-        # With room for one message, a slow client slows the route down.
-        messages = asyncio.Queue[Message](maxsize=1)
-
-        async def receive() -> Message:
-            if unread:
-                return unread.pop()
-            await is_closed.wait()
-            return {"type": "http.disconnect"}
-
-        async def send(message: Message) -> None:
-            if not is_closed.is_set():
-                await messages.put(message)
-
-        async def handle() -> None:
-            try:
-                await self.connection.app(scope, receive, send)
-            finally:
-                await send({})
-
-        async def read_body() -> AsyncIterator[bytes]:
-            while message := await messages.get():
-                yield message.get("body", b"")
-
-        handler = asyncio.create_task(handle())
-        try:
-            start = await messages.get()
+        """Yield the body of a successful response."""
+        async with call_in_process(self.connection.app, self._create_scope(request), request.body) as (start, chunks):
             if start["status"] >= 400:
                 retry_after_s = int(Headers(scope=start).get("retry-after", 0))
-                raise RestError(b"".join([chunk async for chunk in read_body()]), retry_after_s)
-            yield read_body()
-        finally:
-            # Like an HTTP server, report a disconnection and never cancel the route, which may be making a change.
-            is_closed.set()
-            if messages.full():
-                messages.get_nowait()
-            await asyncio.shield(handler)
+                raise RestError(b"".join([chunk async for chunk in chunks]), retry_after_s)
+            yield chunks
 
     def _create_scope(self, request: RestRequest) -> Scope:
         outer = self.connection
@@ -117,19 +83,10 @@ class RestClient:
         if "authorization" not in headers:
             headers["authorization"] = f"Bearer {read_subprotocol_token(outer.scope)}"
         headers |= {"content-type": "application/json", **dict(request.headers)}
-        scope = {
-            "type": "http",
-            # With a later version, Starlette would not end a stream on `http.disconnect`.
-            "asgi": {"version": "3.0", "spec_version": "2.3"},
-            "http_version": "1.1",
+        scope = create_scope(request.method, request.path, request.query, headers) | {
             "scheme": "https" if outer.url.is_secure else "http",
             "client": outer.scope.get("client"),
             "server": outer.scope.get("server"),
-            "method": request.method,
-            "path": request.path,
-            "raw_path": quote(request.path).encode(),
-            "query_string": request.query.encode(),
-            "headers": [(name.encode(), value.encode()) for name, value in headers.items()],
         }
         route = next((each for each in outer.app.routes if each.matches(scope)[0] is Match.FULL), None)
         if getattr(route, "operation_id", None) != request.operation:

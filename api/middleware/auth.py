@@ -33,6 +33,8 @@ DOCS_COOKIE = "iarnet_docs"
 # Load balancers address a node by any name, and the response reveals only its status.
 _HEALTH_PATH = "/api/health"
 DEFAULT_PORTS = {"http": "80", "https": "443"}
+FORWARDED_PRINCIPAL_KEY = "iarnet.forwarded_principal"
+"""The key of the scope in which a request from an admin node has its principal. No client can set it."""
 SUBPROTOCOL = "iarnet.v1"
 _TOKEN_SUBPROTOCOL = "iarnet.token."
 
@@ -74,6 +76,8 @@ class AuthMiddleware:
         return await (page or problem_response(error))(scope, receive, send)
 
     async def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
+        if isinstance(forwarded := request.scope.get(FORWARDED_PRINCIPAL_KEY), Principal):
+            return forwarded
         if error := check_host(request, self.allowed_hosts) or check_origin(request):
             return error
         if request.scope["path"] in self.public_paths:

@@ -8,7 +8,7 @@ from pydantic import ConfigDict
 
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
-from api.permissions import VisibleProjectsDep, authorize_resource, require
+from api.permissions import PrincipalDep, VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
 from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, derive_name
 from api.secret_scope import SecretScopeDep
@@ -16,6 +16,7 @@ from api.validation.git_sources import resolve_git_source
 from api.validation.resource_apps import require_ordinary_app
 from api.views.app_list import AppList, AppOrder, load_app_list
 from api.views.apps import AppView, ComponentView, load_app_view
+from api.views.network_apps import load_network_apps
 from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
 from iarnet.errors import (
     AlreadyExists,
@@ -59,6 +60,7 @@ class ComponentList(Value):
 )
 async def list_apps(
     context: ContextDep,
+    principal: PrincipalDep,
     projects: VisibleProjectsDep,
     *,
     search: Annotated[PlainText, Query(description="Words in the name, title, description, URL or ref.")] = "",
@@ -69,13 +71,23 @@ async def list_apps(
 ) -> AppList:
     """Return the matching applications with their recent traffic, and the number in each status.
 
-    The applications that run resources are left out.
+    The applications that run resources are left out. On an admin node, its administrators also get the
+    applications of other controllers, and requests that name one of those are forwarded to its controller.
     """
     traffic = await fetch_component_traffic(context.gateway)
+    others = await load_network_apps(context.store, context.forwarding, principal)
     page = await load_app_list(
-        context.store, projects, search=search, statuses=status, order=order, offset=offset, limit=limit
+        context.store,
+        projects,
+        search=search,
+        statuses=status,
+        order=order,
+        offset=offset,
+        limit=limit,
+        others=others,
     )
-    return page.model_copy(update={"apps": [add_traffic_stats(view, traffic) for view in page.apps]})
+    apps = [view if view.controller else add_traffic_stats(view, traffic) for view in page.apps]
+    return page.model_copy(update={"apps": apps})
 
 
 @router.post(

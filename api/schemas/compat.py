@@ -29,6 +29,7 @@ _APP_STATUSES: dict[AppStatus, CompatStatus] = {
     "stopped": "stopped",
     "failed": "error",
     "deleting": "deploying",
+    "unknown": "error",
 }
 _COMPONENT_STATUSES: dict[ComponentState, CompatStatus] = {
     "idle": "idle",

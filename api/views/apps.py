@@ -109,10 +109,13 @@ class AppView(Value):
     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
     `single_points_of_failure` is empty in lists, and for an application without `high_availability`.
     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
+    `controller` names the node that controls the application, and is empty if that is the answering node. While it
+    does not answer, `status` is `unknown`, and `problems` has the reason.
     """
 
     name: str = Field(examples=["shop"])
     project: str = Field(examples=["default"])
+    controller: str = Field(default="", examples=[""])
     title: str = ""
     description: str = ""
     type: AppType | None = None

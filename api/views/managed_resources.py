@@ -22,6 +22,7 @@ _STATUS_OF_APP: dict[AppStatus, ResourceStatus] = {
     "stopped": "stopped",
     "failed": "failed",
     "deleting": "deleting",
+    "unknown": "unhealthy",
 }
 
 

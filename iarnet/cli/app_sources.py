@@ -56,6 +56,12 @@ def refresh_source(session: CliSession, name: str, *, for_plan: bool = False) ->
     if not app["git"]["url"].startswith(DIRECTORY_URL_PREFIX):
         warn_about_uncommitted_changes(session, app)
         return None
+    if app["controller"]:
+        hint = f"To send a directory, deploy it on {app['controller']}."
+        session.output.print_note(
+            f"warning: Nothing is sent, so {name} keeps its last upload. {hint}", style="yellow"
+        )
+        return None
     directory = find_linked_directory(session, app)
     if not (directory and session.cwd.is_relative_to(directory)):
         hint = f"To send this directory, run `iarnet deploy . -a {name}`."
@@ -90,6 +96,7 @@ def _find_replaced_app(session: CliSession, name: str) -> schemas.AppView | None
         app = session.client.get("apps", name)
     except NotFound:
         return None
+    _require_own_app(app)
     if not app["git"]["url"].startswith("upload:"):
         hint = f"Push and run `iarnet deploy {name}`, use --set COMPONENT.image=IMAGE, or choose another name."
         raise AlreadyExists(f"{name} is deployed from {app['git']['url']}.", where=name, hint=hint)
@@ -101,4 +108,13 @@ def _find_linked_app(session: CliSession, directory: Path) -> schemas.AppView | 
     if len(apps) > 1:
         message = f"This directory has several applications: {', '.join(app['name'] for app in apps)}."
         raise InvalidInput(message, where=str(directory), hint="Select one with -a APP.")
+    for app in apps:
+        _require_own_app(app)
     return next(iter(apps), None)
+
+
+def _require_own_app(app: schemas.AppView) -> None:
+    if controller := app["controller"]:
+        hint = f"Run the command on {controller}, or choose another name with -a APP."
+        message = f"{controller} controls {app['name']}, and uploads are not forwarded."
+        raise AlreadyExists(message, where=app["name"], hint=hint)

@@ -14,7 +14,8 @@ _GIT_TIMEOUT_S = 5.0
 def warn_about_uncommitted_changes(session: CliSession, app: schemas.AppView) -> None:
     """Warn that uncommitted changes won't be deployed."""
     source = app["git"]
-    if session.output.json or not session.client.is_local or not source["url"].startswith(("file://", "/")):
+    is_here = session.client.is_local and not app["controller"]
+    if session.output.json or not is_here or not source["url"].startswith(("file://", "/")):
         return
     directory = Path(source["url"].removeprefix("file://"))
     git = shutil.which(session.settings.git.binary)

@@ -62,7 +62,10 @@ class NetworkSettings(Value):
         le=3650 * 86400,
         description="lifetime in seconds of the certificates that this admin node issues; nodes renew at half of it",
     )
-    allow_remote_access: bool = Field(default=True, description="offer this node's providers to other nodes")
+    allow_remote_access: bool = Field(
+        default=True,
+        description="offer this node's providers to other nodes, and its applications' status to admin nodes",
+    )
     allow: tuple[NodeReference, ...] = Field(
         default=(), description="names or IDs of the only members that this node connects with; empty allows all"
     )
@@ -70,5 +73,7 @@ class NetworkSettings(Value):
         default=(), description="names or IDs of members that this node refuses, even if they are allowed"
     )
     trust: tuple[NodeReference, ...] = Field(
-        default=(), description="names or IDs of the members that may receive the secrets of this node's applications"
+        default=(),
+        description="names or IDs of the members that may receive the secrets of this node's applications; "
+        "admin nodes among them may also change these applications",
     )

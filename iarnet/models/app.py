@@ -14,8 +14,9 @@ from iarnet.models.resource_binding import AppliedBinding, ResourceBinding
 from iarnet.models.source import GitSource
 
 AppStatus = Literal[
-    "idle", "importing", "deploying", "running", "degraded", "stopping", "stopped", "failed", "deleting"
+    "idle", "importing", "deploying", "running", "degraded", "stopping", "stopped", "failed", "deleting", "unknown"
 ]
+"""`unknown` is never stored. An admin node reports it for an application whose controller does not answer."""
 
 
 class AppOverrides(Value):

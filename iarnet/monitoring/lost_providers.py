@@ -1,4 +1,4 @@
-"""What the loss of a provider means for the reported state of its instances and their application."""
+"""The reported state of instances and their application after the loss of a provider."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 

@@ -246,6 +246,11 @@ def read_app(connection: Connection, name: str) -> App:
         message = f"{name} was adopted by node {controller}, which controls it now."
         raise NotFound(message, where=name, hint=f"Manage it on {controller}.")
     if app is None:
+        entries: list[ControlEntry] = [*select_rows(connection, _CONTROLS, app=name).scalars()]
+        others = sorted({e.claim.controller_name for e in entries if e.role == "owner" and not e.claim.is_deleted})
+        if others:
+            hint = f"It is controlled by {' or '.join(others)}. Run the command there."
+            raise NotFound(f"App {name} not found on this node.", where=name, hint=hint)
         raise app_not_found_error(name)
     return app
 

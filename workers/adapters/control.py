@@ -18,6 +18,7 @@ from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.standby import StandbyService
+from iarnet.federation.forwarded_requests import ApiForwarding
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.app import AppEvent
@@ -65,6 +66,7 @@ class NodeControl:
         self.exchange = RecordExchange(context, publishes=not local.settings.shares_store)
         self.adoption = AdoptionService(context, self.exchange, node=node, owner=local.owner)
         self.standby = StandbyService(context, self.exchange, self.adoption)
+        self.forwarding = ApiForwarding(sharing.controllers, network.calls, network, node)
         self._node = node
         self._store = store
         self._providers = local.providers

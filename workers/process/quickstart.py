@@ -107,14 +107,12 @@ class Quickstart:
 
     def _stop_all(self) -> list[str]:
         """Cancel running deployments, stop all applications, and return those that failed to stop."""
-        for app in self._api_get("apps")["apps"]:
+        for app in self._list_own_apps():
             if app["status"] == "deploying":
                 self._run_cli("deployments", "cancel", app["name"])
         self._wait_for_changes()
         running = [
-            app["name"]
-            for app in self._api_get("apps")["apps"]
-            if app["status"] not in ("stopped", "idle", "importing")
+            app["name"] for app in self._list_own_apps() if app["status"] not in ("stopped", "idle", "importing")
         ]
         return [name for name in running if self._run_cli("apps", "stop", name)]
 
@@ -165,16 +163,14 @@ class Quickstart:
     def _wait_for_changes(self) -> None:
         """Wait for changes left over from an earlier command, because they would block the next one."""
         reported = ""
-        while changing := ", ".join(
-            app["name"] for app in self._api_get("apps")["apps"] if app["status"] in _CHANGING
-        ):
+        while changing := ", ".join(app["name"] for app in self._list_own_apps() if app["status"] in _CHANGING):
             if changing != reported:
                 print(f"{changing}: waiting for an earlier change to finish.", flush=True)
             reported = changing
             time.sleep(0.5)
 
     def _print_addresses(self, seconds: float) -> None:
-        for app in self._api_get("apps")["apps"]:
+        for app in self._list_own_apps():
             for component, address in app["addresses"].items():
                 print(f"  {app['name']}/{component}:".ljust(24) + address)
         base_url, token = self._read_address(), self._read_data_file("token")
@@ -186,6 +182,9 @@ class Quickstart:
         if exposure := describe_exposure(Settings(data_dir=self._data)):
             print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr)
         print(f"Finished in {seconds:.0f} s, including node startup. Run `make down` to stop.", flush=True)
+
+    def _list_own_apps(self) -> list[Any]:
+        return [app for app in self._api_get("apps")["apps"] if not app["controller"]]
 
     def _api_get(self, path: str) -> Any:
         response = httpx.get(

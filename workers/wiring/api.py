@@ -51,6 +51,7 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         network=network,
         leases=node.sharing.leases if network else None,
         adoption=node.control.adoption if network else None,
+        forwarding=node.control.forwarding if network else None,
         tasks=node.tasks,
         groups=node.groups if network else None,
         membership=network.membership if network else None,

@@ -35,6 +35,7 @@ def wire_federation(node: NodeAdapters) -> Wiring:
         },
         peer_methods=[
             *(each.register for each in (exchange, standby, gateways, node.groups)),
+            node.control.forwarding.register,
             partial(_offer_providers, node),
         ],
     )

@@ -90,9 +90,11 @@ def list_apps(
         return session.output.print_json(found)
     # A single user has one project, and need not be shown it.
     has_projects = any(a["project"] != DEFAULT_PROJECT for a in found["apps"])
+    has_controllers = any(a["controller"] for a in found["apps"])
     rows = [
         (
             a["name"],
+            *([a["controller"] or "(this node)"] if has_controllers else []),
             *([a["project"]] if has_projects else []),
             format_app_status(a),
             f"r{a['revision']}",
@@ -107,7 +109,10 @@ def list_apps(
     if not rows:
         return session.output.print_text("No applications. Deploy one with `iarnet deploy URL`.")
     columns = ("status", "revision", "last deployment", "address", "repository")
-    session.output.print_table(("app", *(["project"] if has_projects else []), *columns), rows)
+    optional = (*(["controller"] if has_controllers else []), *(["project"] if has_projects else []))
+    session.output.print_table(("app", *optional, *columns), rows)
+    for app in (a for a in found["apps"] if a["status"] == "unknown"):
+        print_problems(session.output, app["problems"])
     _print_overload(session, found["apps"])
     if limit or offset:
         session.output.print_text(f"{offset + 1}-{offset + len(rows)} of {found['total']}", style="dim")
@@ -123,6 +128,11 @@ def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     if app is None:
         return list_apps(ctx)
     found = session.client.get("apps", app)
+    if found["status"] == "unknown":
+        if session.output.json:
+            return session.output.print_json(found)
+        _print_status_header(session, found)
+        return print_problems(session.output, found["problems"])
     domains = session.client.get("communication", "domains", app=app)["domains"]
     usage = session.client.get("apps", app, "usage")
     missing = session.client.get("apps", app, "missing-backups")["missing_backups"]
@@ -255,6 +265,7 @@ def _print_status_header(session: CliSession, found: schemas.AppView) -> None:
         Text.assemble(
             (found["name"], "bold"),
             "  " if found["project"] == DEFAULT_PROJECT else f"  project: {found['project']}  ",
+            f"controller: {replace_control_characters(found['controller'])}  " if found["controller"] else "",
             format_app_status(found),
             f"  r{found['revision']}  " if found["revision"] else "  ",
         )
@@ -264,7 +275,7 @@ def _print_status_header(session: CliSession, found: schemas.AppView) -> None:
 
 
 def _print_overload(session: CliSession, apps: list[schemas.AppView]) -> None:
-    if any(app["is_node_overloaded"] for app in apps):
+    if any(app["is_node_overloaded"] and not app["controller"] for app in apps):
         session.output.print_text(
             "warning: The node is overloaded: it waits for CPU time, so changes and failure detection are slow. "
             "Reduce the load on its machine, or raise its CPU limit.",

@@ -222,6 +222,7 @@ def _explain_taken_ports(client: ApiClient, settings: Settings) -> list[str]:
     return [
         f"{url} is taken by an application. Run `iarnet deploy {app['name']} --set {component['name']}.publish=auto`."
         for app in client.get("apps")["apps"]
+        if not app["controller"]
         for component in app["components"]
         for url in component["addresses"]
         if url.endswith(endings)

@@ -194,7 +194,7 @@ def set_remote_access(
 ) -> None:
     """Show or switch remote access to this node.
 
-    Without remote access, the node offers no providers to other nodes.
+    Without remote access, the node offers no providers to other nodes, and admin nodes cannot read its applications.
     """
     session = get_session(ctx)
     if state is None:
@@ -240,7 +240,8 @@ COMMANDS: dict[str, Command] = {
     "trust": _build_list_commands(
         "trust",
         "Manage the members that are trusted with secrets.\n\n"
-        "Components that use secrets run only on these members, whose operators can read the values.",
+        "Components that use secrets run only on these members, whose operators can read the values. The "
+        "administrators of an admin node on this list can also change this node's applications.",
     ),
     "remote-access": set_remote_access,
 }

@@ -138,6 +138,7 @@ class AppSummary(_Part):
 
     name: str
     project: str
+    controller: str = Field(default="", description="The node that controls it, unless that is this one.")
     status: str
     revision: int
     commit: str | None

@@ -4028,7 +4028,16 @@ class ApplicationStatus(TypedDict):
     name: str
     status: Literal['running', 'stopped', 'error', 'warning']
     state: Literal[
-        'idle', 'importing', 'deploying', 'running', 'degraded', 'stopping', 'stopped', 'failed', 'deleting'
+        'idle',
+        'importing',
+        'deploying',
+        'running',
+        'degraded',
+        'stopping',
+        'stopped',
+        'failed',
+        'deleting',
+        'unknown',
     ]
     uptime: str
     uptimeSeconds: NotRequired[float | None]
@@ -4637,7 +4646,16 @@ class EnvironmentView(TypedDict):
     kind: Literal['base', 'permanent', 'preview']
     ref: str
     status: Literal[
-        'idle', 'importing', 'deploying', 'running', 'degraded', 'stopping', 'stopped', 'failed', 'deleting'
+        'idle',
+        'importing',
+        'deploying',
+        'running',
+        'degraded',
+        'stopping',
+        'stopped',
+        'failed',
+        'deleting',
+        'unknown',
     ]
     revision: int
     commit: str | None
@@ -6161,12 +6179,22 @@ class RunEnd(TypedDict):
 class AppView(TypedDict):
     name: str
     project: str
+    controller: NotRequired[str]
     title: NotRequired[str]
     description: NotRequired[str]
     type: NotRequired[Literal['web', 'api', 'worker', 'database'] | None]
     git: GitSource
     status: Literal[
-        'idle', 'importing', 'deploying', 'running', 'degraded', 'stopping', 'stopped', 'failed', 'deleting'
+        'idle',
+        'importing',
+        'deploying',
+        'running',
+        'degraded',
+        'stopping',
+        'stopped',
+        'failed',
+        'deleting',
+        'unknown',
     ]
     commit: NotRequired[str | None]
     revision: NotRequired[int]
@@ -6246,7 +6274,18 @@ class AppList(TypedDict):
     apps: list[AppView]
     total: int
     counts: dict[
-        Literal['idle', 'importing', 'deploying', 'running', 'degraded', 'stopping', 'stopped', 'failed', 'deleting'],
+        Literal[
+            'idle',
+            'importing',
+            'deploying',
+            'running',
+            'degraded',
+            'stopping',
+            'stopped',
+            'failed',
+            'deleting',
+            'unknown',
+        ],
         int,
     ]
 

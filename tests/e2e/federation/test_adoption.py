@@ -98,7 +98,7 @@ def test_adoption_restores_healing_and_the_old_controller_yields(nodes: Nodes, t
 
     old.restart_host()
 
-    until(lambda: "adopted by node node2" in old.cli("status", app).err, "the old controller yields", 90)
+    until(lambda: "controller: node2" in old.cli("status", app).out, "the old controller yields", 90)
     assert "adopted by node node2" in old.cli("deploy", source.url, "--name", app).err
     wait_for_status(adopter, app, "running")
     until(lambda: call(adopter, app, "back", "store") == "ok\n", "back reaches store", 60)
@@ -142,7 +142,7 @@ def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Node
     for node in nodes:
         node.host.accept_all_packets()
 
-    until(lambda: "adopted by node node2" in old.cli("status", app).err, "the old controller yields", 90)
+    until(lambda: "controller: node2" in old.cli("status", app).out, "the old controller yields", 90)
     until(lambda: list_objects(old, app, "container") == [], "the surplus replica is removed", 90)
     wait_for_status(adopter, app, "running")
     assert sorted(name for names in nodes.list_running(app) for name in names) == ["only", "web"]
@@ -171,7 +171,7 @@ def test_control_moves_back_to_the_origin_without_recreating_instances(nodes: No
         until(lambda new=new: list_adoptable(new) == {app: True}, f"{old.name} has left")
         new.ok("apps", "adopt", app)
         start_nodes(old)
-        until(lambda old=old, new=new: f"adopted by node {new.name}" in old.cli("status", app).err, "it yields")
+        until(lambda old=old, new=new: f"controller: {new.name}" in old.cli("status", app).out, "it yields")
         until(lambda new=new: call(new, app, "web", "store") == "ok\n", "web reaches store")
         wait_for_status(new, app, "running")
 

@@ -68,7 +68,9 @@ async def test_inspects_an_application(node: Node, client: httpx.AsyncClient) ->
     expected = (await client.get("/api/v1/apps/shop")).json()
     async with node.connect() as assistant:
         (listed,) = (await call_tool(assistant, "list_apps"))["apps"]
-        assert listed == {key: expected[key] for key in ("name", "project", "status", "revision", "commit")}
+        assert listed == {
+            key: expected[key] for key in ("name", "project", "controller", "status", "revision", "commit")
+        }
         assert (await call_tool(assistant, "list_apps", status="failed"))["total"] == 0
         found = await call_tool(assistant, "get_app", app="shop")
         exits = {each["name"]: each["instances"][0]["exit_code"] for each in found["components"]}

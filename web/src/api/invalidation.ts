@@ -37,6 +37,17 @@ export function isAffected(key: QueryKey, message: ChangeMessage): boolean {
   );
 }
 
+/** Return notices for the displayed applications of other controllers, whose changes this node does not announce. */
+export function listNetworkApps(client: QueryClient): NonNullable<ChangeMessage["changes"]> {
+  type App = { name?: string; controller?: string };
+  const shown = client
+    .getQueryCache()
+    .findAll({ type: "active", predicate: ({ queryKey }) => queryKey[0] === "app" || queryKey[0] === "apps" })
+    .map((query) => query.state.data as (App & { apps?: App[] }) | undefined)
+    .flatMap((data) => (Array.isArray(data?.apps) ? data.apps : [data]));
+  return shown.flatMap((app) => (app?.controller && app.name ? [{ kind: "app" as const, name: app.name }] : []));
+}
+
 /**
  * Return a function that refetches the queries that a message affects.
  *

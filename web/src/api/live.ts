@@ -2,7 +2,7 @@ import { replaceEqualDeep } from "@tanstack/react-query";
 import { createStore, useStore } from "@/lib/store";
 import { caller, permits, selectedProject } from "./caller";
 import { api, unwrap } from "./client";
-import { createInvalidator } from "./invalidation";
+import { createInvalidator, listNetworkApps } from "./invalidation";
 import { queryClient } from "./queries";
 import { openSocket } from "./socket";
 import { getSignInId, storedSession, token } from "./token";
@@ -12,6 +12,7 @@ export type ConnectionState = "connecting" | "connected" | "disconnected";
 
 const RETRY_DELAYS_MS = [100, 500, 1000, 1000, 2000];
 const PROBE_INTERVAL_MS = 15_000;
+const NETWORK_APPS_INTERVAL_MS = 5000;
 
 /** The state of the connection that carries live updates. */
 export const connection = createStore<ConnectionState>("connecting");
@@ -36,6 +37,7 @@ export function watchChanges(): void {
     queryClient.clear();
     if (signInId) void stayConnected(current.signal, (data) => invalidate(JSON.parse(data)));
   };
+  setInterval(() => document.hidden || invalidate({ changes: listNetworkApps(queryClient) }), NETWORK_APPS_INTERVAL_MS);
   token.subscribe(restart);
   storedSession.subscribe(restart);
   // After the timeout, the page has dropped the queries that the user may not run in the new project.

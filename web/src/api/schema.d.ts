@@ -659,7 +659,8 @@ export interface paths {
          * List applications
          * @description Return the matching applications with their recent traffic, and the number in each status.
          *
-         *     The applications that run resources are left out.
+         *     The applications that run resources are left out. On an admin node, its administrators also get the
+         *     applications of other controllers, and requests that name one of those are forwarded to its controller.
          */
         get: operations["listApps"];
         put?: never;
@@ -7169,6 +7170,8 @@ export interface components {
          *     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
          *     `single_points_of_failure` is empty in lists, and for an application without `high_availability`.
          *     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
+         *     `controller` names the node that controls the application, and is empty if that is the answering node. While it
+         *     does not answer, `status` is `unknown`, and `problems` has the reason.
          */
         AppView: {
             /**
@@ -7181,6 +7184,12 @@ export interface components {
              * @example default
              */
             project: string;
+            /**
+             * Controller
+             * @default
+             * @example
+             */
+            controller: string;
             /**
              * Title
              * @default
@@ -7198,7 +7207,7 @@ export interface components {
              * Status
              * @enum {string}
              */
-            status: "idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting";
+            status: "idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting" | "unknown";
             /** Commit */
             commit: string | null;
             /**
@@ -7451,7 +7460,7 @@ export interface components {
              * State
              * @enum {string}
              */
-            state: "idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting";
+            state: "idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting" | "unknown";
             /**
              * Uptime
              * @description of the oldest running instance; empty if none runs
@@ -13103,7 +13112,7 @@ export interface components {
              * Status
              * @enum {string}
              */
-            status: "idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting";
+            status: "idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting" | "unknown";
             /** Revision */
             revision: number;
             /**
@@ -25746,7 +25755,7 @@ export interface operations {
                 /** @description Words in the name, title, description, URL or ref. */
                 search?: string;
                 /** @description Repeat it to match any of several. */
-                status?: ("idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting")[];
+                status?: ("idle" | "importing" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting" | "unknown")[];
                 /** @description `updated` puts the most recently changed first. */
                 order?: "name" | "updated";
                 offset?: number;

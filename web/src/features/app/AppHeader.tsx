@@ -28,6 +28,7 @@ import {
 import { EnvironmentSwitcher } from "@/features/environments/EnvironmentSwitcher";
 import { formatCommit } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
+import { ControllerBadge } from "./ControllerBadge";
 import { DetailsDialog } from "./DetailsDialog";
 import { type Action, getShownStatus, isActive, isChanging, isResource, isUploaded, PERMISSIONS } from "./lifecycle";
 import { useT } from "./locales";
@@ -43,17 +44,20 @@ export function AppHeader({ app }: { app: App }) {
       title={app.title || app.name}
       badge={
         <>
-          {!isResource(app) && <EnvironmentSwitcher app={app.name} />}
+          {!isResource(app) && app.status !== "unknown" && <EnvironmentSwitcher app={app.name} />}
           <StatusBadge status={getShownStatus(app)} />
+          <ControllerBadge app={app} />
           <ProjectBadge project={app.project} />
         </>
       }
       description={!isResource(app) && <Summary app={app} />}
       actions={
-        <>
-          <Tools app={app} />
-          <Actions app={app} />
-        </>
+        app.status !== "unknown" && (
+          <>
+            {!app.controller && <Tools app={app} />}
+            <Actions app={app} />
+          </>
+        )
       }
     />
   );

@@ -11,6 +11,7 @@ import { AppHeader } from "./AppHeader";
 import { DeploymentBanner } from "./DeploymentBanner";
 import { isResource } from "./lifecycle";
 import { useT } from "./locales";
+import { ProblemList } from "./ProblemList";
 import { type App, appQuery } from "./queries";
 import { SOURCE_TABS, TABS } from "./tabs";
 
@@ -40,7 +41,12 @@ export default function AppLayout() {
         <ChevronLeft className="size-3.5" />
         {parent?.label ?? t("applications")}
       </Link>
-      {app ? (
+      {app?.status === "unknown" ? (
+        <>
+          <AppHeader app={app} />
+          <ProblemList problems={app.problems} />
+        </>
+      ) : app ? (
         <ProjectScope project={app.project}>
           <AppHeader app={app} />
           <TabBar app={app} />

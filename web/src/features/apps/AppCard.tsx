@@ -4,6 +4,7 @@ import { Link } from "react-router";
 import { Can } from "@/access";
 import { Button, Card, Checkbox, ExternalLink, ProjectBadge, RelativeTime, StatusBadge } from "@/components";
 import { cn } from "@/lib/cn";
+import { ControllerBadge } from "../app/ControllerBadge";
 import {
   type Action,
   getFailedDeployment,
@@ -61,6 +62,7 @@ export const AppCard = memo(function AppCard({
               {app.title || app.name}
             </Link>
           </h2>
+          <ControllerBadge app={app} />
           <StatusBadge status={getShownStatus(app)} />
         </div>
         <p className="line-clamp-2 text-[13px] text-muted wrap-anywhere">{app.description || app.git.url}</p>
@@ -77,7 +79,9 @@ export const AppCard = memo(function AppCard({
           </span>
           <span className="col-span-2">
             <Clock />
-            {app.last_deployed_at ? (
+            {app.status === "unknown" ? (
+              "—"
+            ) : app.last_deployed_at ? (
               <span>
                 {t("deployed")} <RelativeTime time={app.last_deployed_at} />
               </span>
@@ -104,7 +108,7 @@ export const AppCard = memo(function AppCard({
           <Button asChild size="sm" className="ml-auto">
             <Link to={getDeploymentPath(app.deployment.id)}>{t("progress")}</Link>
           </Button>
-        ) : (
+        ) : app.status === "unknown" ? null : (
           <Can action={PERMISSIONS[action]} project={app.project}>
             <Button size="sm" className="ml-auto" onClick={() => onAction(app.name, action)}>
               {active ? <Square /> : <Play />}

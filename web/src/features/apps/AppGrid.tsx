@@ -43,7 +43,12 @@ export function AppGrid({ criteria, total, selection, ...handlers }: AppGridProp
         return (
           <div key={row.key} className="absolute inset-x-0 top-0 grid gap-3 pb-3" style={style}>
             {apps?.map((app) => (
-              <AppCard key={app.name} app={app} selected={selection.has(app.name)} {...handlers} />
+              <AppCard
+                key={`${app.controller} ${app.name}`}
+                app={app}
+                selected={selection.has(app.name)}
+                {...handlers}
+              />
             ))}
             {!apps && query?.error && (
               <ErrorState error={query.error} onRetry={query.refetch} className="col-span-full" />

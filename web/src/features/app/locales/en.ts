@@ -136,6 +136,7 @@ export const en = {
     title: "Title",
     description: "Description",
   },
+  controller: "Controlled by {{node}}",
   banner: {
     overloaded: "The node is overloaded",
     overloadedHint:

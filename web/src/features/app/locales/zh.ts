@@ -139,6 +139,7 @@ export const zh: Translation<typeof en> = {
     title: "显示名称",
     description: "描述",
   },
+  controller: "由 {{node}} 控制",
   banner: {
     overloaded: "节点过载",
     overloadedHint: "节点正在等待 CPU 时间，因此变更和故障检测会变慢。请降低所在机器的负载，或提高节点的 CPU 限额。",
