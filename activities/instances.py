@@ -24,6 +24,7 @@ from iarnet.errors import IarnetError, InstanceExited, NotReady, StaleEpoch
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
+from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.traffic import PENDING_ADDRESS, Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.monitoring.log_collector import AppLogCollector
@@ -78,8 +79,24 @@ class InstanceActivities:
         """Held while an instance is being removed, so that healing does not start it again."""
 
     @activity.defn
-    async def serve_app(self, op_input: OperationInput) -> None:
-        """Set the application's gateway listeners, and admit the running instances that the operation names."""
+    async def serve_app(self, op_input: OperationInput) -> str | None:
+        """Set the application's gateway listeners, and admit the running instances that the operation names.
+
+        Returns:
+            A warning if a witness without instances is lost or refuses, which fails no change.
+        """
+        app, provider_id = op_input.app, op_input.operation.provider_id
+        try:
+            await self._serve(op_input)
+        except IarnetError as error:
+            plan = await self._store.deployments.get_plan(op_input.deployment_id)
+            if isinstance(error, StaleEpoch) or not (plan and plan.is_optional(provider_id)):
+                raise
+            remedy = f"When it is available, run `iarnet deploy {app} --no-fetch`."
+            return f"{WARNING_PREFIX}{provider_id} has not received this change: {error.message} {remedy}"
+        return None
+
+    async def _serve(self, op_input: OperationInput) -> None:
         operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
         gateway = self._gateways.get(operation.provider_id)

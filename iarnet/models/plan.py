@@ -137,6 +137,11 @@ class Plan(Value):
     irreversible_effects: tuple[IrreversibleEffect, ...] = ()
     batches: tuple[tuple[str, ...], ...] = ()
 
+    def is_optional(self, provider_id: str) -> bool:
+        """Return whether a provider takes part only as a witness's, so that the change can do without it."""
+        needed = {*self.placement.provider_ids, *(each.provider_id for each in self.kept)}
+        return provider_id in {*self.ingress_providers} - needed - {*self.entry_providers.values()}
+
     @property
     def is_empty(self) -> bool:
         """Whether the plan has no operations."""

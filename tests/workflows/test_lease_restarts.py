@@ -13,6 +13,7 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.federation.sharing import supervisor
+from iarnet.federation.sharing.domains import DomainIntake
 from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.federation.sharing.storage import list_borrowed_workloads
 from iarnet.federation.sharing.supervisor import LeaseSupervisor
@@ -30,7 +31,7 @@ from iarnet.models.written_files import FileQuery
 from iarnet.providers.base import StorageControl
 from tests.support.providers.docker_engine import engine_url
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
-from workers.adapters.gateways import NodeGateways
+from workers.adapters.gateways import NodeGateways, create_borrowed_domains
 
 pytestmark = pytest.mark.docker
 
@@ -47,7 +48,8 @@ class Owner:
 
     def __post_init__(self) -> None:
         sharing, traffic = self.node.sharing, self.node.store.traffic
-        resume = BorrowedGateways(sharing.scopes, traffic, NodeGateways(traffic)).resume_endpoints
+        intake = DomainIntake(create_borrowed_domains(self.node.settings, self.node.store), self.node.secrets, clock)
+        resume = BorrowedGateways(sharing.scopes, traffic, NodeGateways(traffic), intake).resume_endpoints
         self.supervisor = LeaseSupervisor(sharing.leases, sharing.controllers, self, resume, lambda: "owner")
 
     def is_running(self, node_id: str) -> bool:

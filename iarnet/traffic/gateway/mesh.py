@@ -241,7 +241,8 @@ class GatewayMesh:
         for id, result in zip(new, results, strict=True):
             if isinstance(result, IarnetError):
                 # A provider that the app is leaving needs no tunnel. After an eviction, its owner refuses one.
-                if require_all and not ((plan := await self._get_latest_plan(app)) and _is_vacated(plan, id)):
+                plan = await self._get_latest_plan(app) if require_all else None
+                if require_all and not (plan and (_is_vacated(plan, id) or plan.is_optional(id))):
                     raise result
             elif isinstance(result, BaseException):
                 raise result

@@ -2,15 +2,18 @@
 
 import socket
 import ssl
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from http.client import HTTPException, HTTPResponse
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.support.node.busybox import application, server
+from tests.support.node.busybox import application, render_manifest, server
 from tests.support.node.cluster import ClusterNode, create_cluster, wait_for_convergence
 from tests.support.node.harness import until
 from tests.support.node.hosts import Host
@@ -76,6 +79,36 @@ def test_witnesses_serve_domains_and_ports_through_an_adoption(network: Network,
     until(lambda: fetch(client, n1, "new.test") == "ok\n" and is_served(n1), "the former controller serves", 120)
     assert not is_controller(n1, "shop")
     assert all(map(is_served, nodes)), "the certificate is still the one from the CA of n1"
+
+
+def test_lost_witness_fails_no_change_and_no_request(
+    network: Network, tmp_path: Path, record_property: Callable[[str, object], None]
+) -> None:
+    n1, n2, n3, client = network
+    web = server(placement="{provider: [n2, n3]}", stop_grace_period="1s")
+    n1.ok("deploy", application(tmp_path / "pair", web).url, "--set=high_availability=true")
+    n1.ok("domains", "create", "-a", "pair", "pair.test", "web", "--http-only")
+    source = application(tmp_path / "shop", local := server(replicas="1", placement="{provider: local-docker}"))
+    n1.ok("deploy", source.url, "--set=high_availability=true")
+
+    # Nobody has noticed the loss yet when the deployment starts.
+    answers: list[tuple[float, str]] = [(time.monotonic(), "ok\n")]
+    n3.kill_host()
+    source.write("iarnet.yaml", render_manifest(local, server("docs", replicas="1", placement="{provider: n2}")))
+    source.commit()
+    with ThreadPoolExecutor() as pool:
+        deployed = pool.submit(n1.ok, "deploy", "shop")
+        while not deployed.done():
+            page = fetch(client, n2, "pair.test")
+            answers.append((time.monotonic(), page))
+            wait([deployed], timeout=0.1)
+        deployed.result()
+    record_property("longest_gap_s", round(max(b[0] - a[0] for a, b in pairwise(answers)), 1))
+    assert {page for _, page in answers} == {"ok\n"}
+
+    n3.restart_host()
+    port = int(n1.address("shop", "docs").rpartition(":")[2])
+    until(lambda: fetch(client, n3, "any", port) == "ok\n", "the witness publishes the new component", 120)
 
 
 def fetch(client: Host, node: ClusterNode, host: str, port: int = 80, trusted: ssl.SSLContext | None = None) -> str:
