@@ -77,6 +77,9 @@ def test_stateless_component_moves_and_singleton_waits(pair: Pair, repositories:
         "web moves",
     )
     assert httpx.get(controller.address(moving)).text == "ok\n"
+    shown = " ".join(controller.ok("status", moving).out.split())
+    assert all(text in shown for text in ("running 1/1", f"{lender.name} (lost)", "[provider-lost]")), shown
+    assert len(controller.ok("--json", "status", moving).json["components"][0]["addresses"]) == 1
     until(lambda: get_status(controller, waiting) == "degraded", "cron waits")
     assert f"cron waits for unreachable provider {lender.name}" in controller.ok("status", waiting).out
     until(lambda: "StopUnconfirmed" in controller.cli("apps", "restart", waiting).err, "a restart is refused")
