@@ -81,6 +81,28 @@ def test_witnesses_serve_domains_and_ports_through_an_adoption(network: Network,
     assert all(map(is_served, nodes)), "the certificate is still the one from the CA of n1"
 
 
+def test_ordinary_application_keeps_its_domain_without_its_controller(network: Network, tmp_path: Path) -> None:
+    n1, n2, n3, client = network
+    for node in (n2, n3):
+        n1.ok("network", "trust", "rm", node.name)
+    api = server("api", publish="false", placement="{provider: n3}")
+    n1.ok("deploy", application(tmp_path / "shop", server(placement="{provider: n2}"), api).url)
+    n1.ok("domains", "create", "-a", "shop", "app.test", "web", "--http-only")
+    assert "network trust add n3" in n1.ok("domains", "create", "-a", "shop", "secret.test", "web").err
+    assert list_addresses(n1, "secret.test") == {n1.host.ip}
+    trusted = ssl.create_default_context(cadata=n1.ok("domains", "ca").out)
+    n1.ok("deploy", "shop", "--no-fetch")
+
+    n1.kill_host()
+    assert [fetch(client, node, "app.test") for node in (n2, n3)] == ["ok\n"] * 2
+    until(lambda: n2.cli("apps", "adopt", "shop").code == 0, "n2 adopts the application")
+    until(lambda: list_addresses(n2, "app.test") == {n2.host.ip, n3.host.ip}, "the adopter lists both survivors")
+    until(lambda: fetch(client, n2, "secret.test", 443, trusted) == "ok\n", "the adopter has the certificate")
+    assert list_addresses(n2, "secret.test") == {n2.host.ip}
+    n2.ok("domains", "rm", "app.test", "--yes")
+    assert [fetch(client, node, "app.test") for node in (n2, n3)] == [""] * 2
+
+
 def test_lost_witness_fails_no_change_and_no_request(
     network: Network, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:

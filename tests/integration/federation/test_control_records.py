@@ -15,6 +15,7 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.sources import SourceActivities
+from iarnet.apps.default_domains import DefaultDomains
 from iarnet.config.settings import Settings
 from iarnet.data.configuration.reader import read_configuration
 from iarnet.data.configuration.writer import ConfigurationWriter
@@ -39,7 +40,7 @@ from iarnet.federation.adoption.standby import StandbyService
 from iarnet.models.app import Promotion
 from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.backup_target import BackupTarget
-from iarnet.models.component import BuildSpec, EnvVar, Port
+from iarnet.models.component import BuildSpec, Component, EnvVar, Port
 from iarnet.models.control import (
     EXCHANGE_RECORD,
     LIST_RECORDS,
@@ -53,7 +54,7 @@ from iarnet.models.control import (
     derive_adoption_epoch,
 )
 from iarnet.models.credential import CredentialScope
-from iarnet.models.domains import Certificate, Domain
+from iarnet.models.domains import BaseDomain, Certificate, Domain
 from iarnet.models.image import BuildRequest
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import Peer
@@ -71,13 +72,15 @@ from iarnet.sources.base import CommitRequest
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
-from iarnet.traffic.certificates.internal_ca import INTERNAL_CA_SECRET
+from iarnet.traffic.certificates.internal_ca import INTERNAL_CA_SECRET, InternalCA
+from iarnet.traffic.certificates.validation import validate_certificate
 from tests.support.network.control_records import CREATED_AT, build_claim, build_record, build_state
 from tests.support.network.member_credentials import now
 from tests.support.network.members import Members, RunningMember, create_members, wait_until
 from tests.support.network.network_credentials import InMemoryNetwork
 from tests.support.node.repository import repository
 from tests.support.stores import new_store
+from tests.support.traffic.pebble_server import ChallengeServer
 from workers.adapters.sharing import NodeSharing
 
 SECRET = RecordedSecret(value="correct horse", version="ab" * 12)
@@ -136,10 +139,10 @@ class Node:
         """Do nothing: the targets do not exist."""
 
     def validate_certificate(self, chain: str, key: str, host: str) -> Certificate:
-        raise NotImplementedError
+        return validate_certificate(chain, key, host, now())
 
     async def watch_certificates(self, domains: Sequence[Domain]) -> None:
-        pass
+        """Do nothing: no certificate is due."""
 
     async def request_healing(self, app: str) -> None:
         """Do nothing: the applications are stopped."""
@@ -613,6 +616,35 @@ async def test_configuration_credentials_and_trust_follow_the_control_there_and_
     assert origin.adoption.select_inherited_trust(["owner", "stranger"]) == {"owner"}
     await origin.adoption.withdraw_trust(["owner"])
     assert origin.adoption.select_inherited_trust(["owner", "admin"]) == {"admin"}
+
+
+async def test_default_domain_and_its_certificate_follow_the_control_there_and_back(network: Network) -> None:
+    origin, adopter = await network.add("origin", admin=True), network.admin
+    await store_configured_shop(origin)
+    web = Component(name="web", kind="web", image="web", ports=(Port(port=80, publish="auto"),))
+    revision = build_state().revision.model_copy(update={"components": (web,)})
+
+    async def plan(node: Node) -> list[Domain]:
+        base = BaseDomain(name=f"{node.member.name}.test", certificate="internal")
+        return await DefaultDomains(node.store, lambda _: asyncio.sleep(0), base).plan(revision)
+
+    (domain,) = await plan(origin)
+    pair = await InternalCA(origin.secrets, "origin", now, ["test"]).issue(domain.host, ChallengeServer().publish)
+    await origin.store.domains.put(domain)
+    await origin.store.domains.put_certificate(pair.certificate)
+    await origin.secrets.put(pair.certificate.key, pair.key)
+
+    for old, new, inherited_from in ((origin, adopter, origin.member.id), (adopter, origin, "")):
+        await hand_over(old, new)
+
+        assert await plan(new) == [await new.store.domains.get("shop.origin.test")] == [domain]
+        certificate = await new.store.domains.get_certificate(domain.host)
+        assert certificate == pair.certificate.model_copy(update={"inherited_from": inherited_from})
+        assert await new.secrets.get(pair.certificate.key) == pair.key
+        await old.member.start()
+        async with publishing(new):
+            await wait_until(lambda old=old: {each.role for each in old.table.list_entries()} == {"yielded"})
+            await wait_until(lambda old=old: not old.table.yielding)
 
 
 async def test_member_keeps_its_credentials_from_admin_nodes_that_it_does_not_trust(network: Network) -> None:
