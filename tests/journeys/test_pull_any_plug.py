@@ -89,8 +89,8 @@ def test_pull_any_plug(tmp_path: Path, docker_url: str, record_property: Callabl
 
         with keep_visiting(client, addresses, trusted) as visits, collect_reports(client) as reports:
             visits.wait_for_more("apples")
-            # The first controller is n1, and n2 replaces it.
-            for lost in (n3, n1, n2):
+            # In this order, each has replicas when it fails, and control moves to n2 and back.
+            for lost in (n1, n3, n2):
                 survivors = [node for node in nodes if node is not lost]
                 lost.kill_host()
                 began, reported = time.monotonic(), len(reports)
@@ -197,6 +197,9 @@ def collect_reports(client: Host) -> Iterator[list[str]]:
             reports.append(self.path)
             self.send_response(200)
             self.end_headers()
+
+        def log_message(self, *_: object) -> None:
+            """Log nothing."""
 
     with client.enter():
         server = HTTPServer((client.ip, REPORT_PORT), Handler)

@@ -40,7 +40,10 @@ class LoadReader:
 
     async def read(self, app: str, component: Component, policy: ScalingPolicy) -> dict[ScalingMetric, Load]:
         """Return the load of each metric that has a target and at least one measurement."""
-        instances = [i for i in await self.store.instances.list(app=app) if i.component == component.name]
+        # Those on a lost machine keep their records until it returns, but have no share of the load.
+        lost = {state.info.id for state in self.providers if state.status == "unreachable"}
+        recorded = await self.store.instances.list(app=app)
+        instances = [i for i in recorded if i.component == component.name and i.provider_id not in lost]
         loads: dict[ScalingMetric, Load] = {}
         for metric in policy.targets:
             if metric == "requests_per_s":
