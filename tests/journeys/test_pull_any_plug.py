@@ -5,11 +5,12 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from http.client import HTTPException, HTTPResponse
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from itertools import pairwise
+from itertools import cycle, pairwise
 from pathlib import Path
 
 import pytest
@@ -111,7 +112,7 @@ def test_pull_any_plug(tmp_path: Path, docker_url: str, record_property: Callabl
             until(lambda: find_controller(nodes), "there is one controller").ok("deploy", "shop")
             visits.wait_for_more("pears")
 
-        times = [at for at, _ in visits.pages]
+        times = sorted(at for at, _ in visits.pages)
         record_property("longest_gap_s", round(max(b - a for a, b in pairwise(times)), 1))
         assert visits.failures == []
         assert len(reports) == len(set(reports)), "a tick has run twice"
@@ -147,25 +148,26 @@ def is_autoscaled(controller: ClusterNode) -> bool:
 
 @contextmanager
 def keep_visiting(client: Host, addresses: Sequence[str], trusted: ssl.SSLContext) -> Iterator[Visits]:
-    """Request the page five times a second. Like a browser, try the domain's next address if one fails."""
-    visits, done, order = Visits(), threading.Event(), list(addresses)
+    """Start five visits a second. Like a browser, each tries the domain's next address if one fails."""
+    visits, done = Visits(), threading.Event()
 
-    def visit() -> None:
+    def visit(first: int) -> None:
         errors = []
-        for address in list(order):
+        for address in (*addresses[first:], *addresses[:first]):
             try:
                 page = fetch_page(address, trusted)
                 visits.pages.append((time.monotonic(), page))
                 return
             except (OSError, HTTPException) as error:
                 errors.append(f"{time.strftime('%T')} {address}: {error!r}")
-                order.append(order.pop(0))
         visits.failures.append(errors)
 
     def run() -> None:
-        with client.enter():
-            while not done.wait(0.2):
-                visit()
+        with client.enter(), ThreadPoolExecutor(100) as visitors:  # their threads are on the client's host too
+            for first in cycle(range(len(addresses))):
+                if done.wait(0.2):
+                    return
+                visitors.submit(visit, first)
 
     thread = threading.Thread(target=run)
     thread.start()
