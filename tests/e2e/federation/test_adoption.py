@@ -152,6 +152,10 @@ def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Node
     nodes.node3.engine.docker("rm", "--force", *singleton)
     until(lambda: "only" in list_components(nodes.node3, app), "the singleton is recreated", 60)
     wait_for_status(adopter, app, "running")
+
+    assert list_trusted(adopter) == {"node1", "node2", "node3"}
+    adopter.ok("network", "trust", "rm", "node3")
+    until(lambda: list_trusted(adopter) == {"node1", "node2"}, "the inherited trust ends")
     delete(nodes, app, adopter)
 
 
@@ -285,6 +289,14 @@ def list_revisions(node: ClusterNode) -> dict[str, int]:
 def list_active(node: ClusterNode) -> set[str]:
     states = node.api("GET", "/api/v1/providers").json()["providers"]
     return {state["info"]["id"] for state in states if state["status"] == "active"}
+
+
+def list_trusted(node: ClusterNode) -> set[str]:
+    """Return the names of the nodes that may get the secrets of adopted applications."""
+    infos = [state["info"] for state in node.api("GET", "/api/v1/providers").json()["providers"]]
+    return {
+        info["id"].partition("-")[0] for info in infos if "@" in info["remote_id"] and info["trusted_with_secrets"]
+    }
 
 
 def list_ids(app: str, *nodes: ClusterNode) -> list[str]:
