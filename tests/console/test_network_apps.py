@@ -42,4 +42,10 @@ def test_application_of_another_controller(
         controller.kill()
         expect(page.get_by_text(f"iarnet apps adopt {app}").first).to_be_visible()
         expect(page.get_by_role("button", name="Deploy", exact=True)).to_be_hidden()
+
+        page.goto("/ui/network")
+        page.get_by_role("button", name=f"Adopt {app}").click(timeout=60_000)
+        page.get_by_role("dialog").get_by_role("button", name="Adopt", exact=True).click()
+        expect(page.get_by_text(f"This node now controls {app}.")).to_be_visible()
+        assert_accessible(page)
         page.close()
