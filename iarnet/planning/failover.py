@@ -47,11 +47,14 @@ class WaitingComponent:
         )
 
     @property
+    def _force_command(self) -> str:
+        return f"iarnet deploy {self.app} --no-fetch --force"
+
+    @property
     def _force_remedy(self) -> str:
         """The command and its cost. It replaces all waiting components, not only this one."""
         return (
-            f"run `iarnet deploy {self.app} --no-fetch --force`, which abandons the volumes and written files of "
-            "every component that waits"
+            f"run `{self._force_command}`, which abandons the volumes and written files of every component that waits"
         )
 
     @property
