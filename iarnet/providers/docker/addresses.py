@@ -5,9 +5,8 @@ endpoint would then send one component's traffic to another.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from contextlib import asynccontextmanager
-from ipaddress import IPv4Network
 from typing import Any
 from zlib import crc32
 
@@ -41,23 +40,26 @@ class AddressAllocator:
         self._lock = asyncio.Lock()
 
     @asynccontextmanager
-    async def reserve(self, spec: InstanceSpec, subnet: str) -> AsyncIterator[str]:
-        """Yield an address in the application's subnet, and hold it during the block, which creates the container.
+    async def reserve(self, spec: InstanceSpec, addresses: Sequence[str]) -> AsyncIterator[str]:
+        """Yield one of a network's `addresses`, and hold it during the block, which creates the container.
 
         Raises:
-            InsufficientCapacity: The subnet has no free address.
+            InsufficientCapacity: None is free.
         """
         network = self._names.network(spec.app)
+        # Not the lowest first, because the engine gives those to containers that others attach.
+        first = crc32(spec.name.encode()) % len(addresses)
+        candidates = (*addresses[first:], *addresses[:first])
         async with self._lock:
             # In this order, because an address passes from a reservation to a container, and then to an endpoint.
             taken = {*self._pending}
             listed = await self._engine.query(lambda c: c.containers(all=True, filters={"network": network}))
             taken.update(address for each in listed for address in _list_addresses(each, network))
             taken.update(await self._list_endpoints(self._provider_id))
-            address = next((each for each in _list_candidates(subnet, spec.name) if each not in taken), None)
+            address = next((each for each in candidates if each not in taken), None)
             if address is None:
                 raise InsufficientCapacity(
-                    f"The network of {spec.app} has no free address for {spec.name}.",
+                    f"The network of {spec.app} has no free IP addresses for {spec.name}.",
                     where=network,
                     component=spec.component,
                     hint=f"Run `iarnet apps stop {spec.app}` and deploy again. "
@@ -76,13 +78,3 @@ def _list_addresses(container: dict[str, Any], network: str) -> list[str]:
         return []
     joined = ((container.get("NetworkSettings") or {}).get("Networks") or {}).get(network) or {}
     return [joined.get("IPAddress") or "", (joined.get("IPAMConfig") or {}).get("IPv4Address") or ""]
-
-
-def _list_candidates(subnet: str, name: str) -> Iterator[str]:
-    """Yield the instance addresses of a subnet: its lower half, without the network's and the host's.
-
-    The start is a hash of `name`, because the engine gives the lowest addresses to containers that others attach.
-    """
-    lower = next(IPv4Network(subnet).subnets())
-    count, first = lower.num_addresses - 2, crc32(name.encode())
-    return (str(lower[2 + (first + offset) % count]) for offset in range(count))

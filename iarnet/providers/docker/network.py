@@ -126,6 +126,13 @@ class DockerNetworks:
         found = await self._inspect(self._names.network(app))
         return AppNetwork(subnet=found.subnet, addresses=(found.address,), bridge=found.bridge) if found else None
 
+    async def list_instance_addresses(self, app: str) -> list[str]:
+        """Return the addresses in an application's network that are neither the host's nor service addresses."""
+        if (network := await self._inspect(self._names.network(app))) is None:
+            return []
+        hosts = (each for each in IPv4Network(network.subnet).hosts() if each not in (network.services or ()))
+        return [address for address in map(str, hosts) if address != network.address]
+
     async def restore_addresses(self, app: str, used: Iterable[str]) -> None:
         """Add the route again if one of the `used` addresses needs it. A restart of the host removes routes."""
         network = await self._inspect(self._names.network(app))

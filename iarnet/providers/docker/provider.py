@@ -646,14 +646,15 @@ class DockerProvider:
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
         addresses: dict[int, str] = {}
-        subnet = ""
+        candidates: list[str] = []
         # A helper may be the first on this engine, and does not know how large the application's network must be.
         if not (is_volume_helper(spec.name) and spec.container.network == "none"):
             address_count = max(spec.gateway_hosts.values(), default=0) + 1
             network = await self.ensure_network(spec.app, address_count, spec.network_size, spec.network_project)
             addresses = dict(enumerate(network.addresses))
             # A task is never an endpoint, and many that have exited may wait for their removal.
-            subnet = network.subnet if spec.container.network == "app" and not is_task_app(spec.app) else ""
+            if spec.container.network == "app" and not is_task_app(spec.app):
+                candidates = await self._networks.list_instance_addresses(spec.app)
         mounts, notes = await self._volumes.ensure(spec, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
@@ -683,7 +684,7 @@ class DockerProvider:
                 body[key] = await self._resolve_argv(spec.app, body[key])
         try:
             name = self._names.container(spec.name)
-            async with self._addresses.reserve(spec, subnet) if subnet else nullcontext("") as address:
+            async with self._addresses.reserve(spec, candidates) if candidates else nullcontext("") as address:
                 if address:
                     (joined,) = body["NetworkingConfig"]["EndpointsConfig"].values()
                     joined["IPAMConfig"] = {"IPv4Address": address}
