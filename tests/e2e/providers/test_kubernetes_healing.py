@@ -157,8 +157,8 @@ def test_reports_pod_that_cannot_come_back(site: Site, repositories: Path) -> No
     site.deploy(repositories, app, worker("worker", placement=ON_CLUSTER))
     name = site.list_objects("deployments", app)[0]["metadata"]["name"]
     site.kubectl("patch", "deployment", name, "--patch", json.dumps(UNSCHEDULABLE))
-    site.wait_for_status(app, "degraded")
-    (message,) = until(lambda: site.list_messages(app, "instance.unavailable"), "the reason is reported")
+    (message,) = until(lambda: site.list_messages(app, "instance.unavailable"), "the reason is reported", 150)
+    assert site.node.api("GET", f"/api/v1/apps/{app}").json()["status"] == "degraded"
     assert message.startswith("worker is unavailable: Unschedulable")
 
 
