@@ -54,7 +54,7 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
         failure = failure.model_copy(update={"message": f"{failure.message} {error.message}", "hint": error.hint})
     await store.backups.update(restore.backup_id, lambda backup: apply_checks(backup, restore, failure, now))
     result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
-    update = {**result, "replaced_volumes": ()}
+    update: dict[str, object] = {**result, "replaced_volumes": ()}
     if restore.starts_app and not failure:
         problems = (await store.apps.get(restore.app)).problems
         notes = [f"{restore.app} runs with a problem in {p.component}: {p.message} {p.remedy}" for p in problems]

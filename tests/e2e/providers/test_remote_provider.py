@@ -217,6 +217,7 @@ def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     """The node starts without the secret, reports it, and reconnects when it is stored again."""
     assert box.add(engineless, "lost").code == 0
     engineless.ok("deploy", application(repositories / "kept", server()).url, "--name", "kept")
+    url = engineless.address("kept")
     engineless.ok("env", "secrets", "rm", KEY, "--yes", "--force")
     assert engineless.down() == 0
     engineless.up()
@@ -224,7 +225,7 @@ def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     assert (state["status"], KEY in state["health"]["problem"]) == ("unreachable", True)
     tried = engineless.cli("--json", "providers", "test", "lost")
     assert (tried.code, KEY in tried.json["problem"]) == (1, True)
-    assert httpx.get(engineless.address("kept")).text == "ok\n"
+    assert httpx.get(url).text == "ok\n"
     store_key(engineless, box)
     until(lambda: list_providers(engineless)["lost"]["status"] == "active", "it reconnects")
     engineless.ok("apps", "rm", "kept", "--yes")

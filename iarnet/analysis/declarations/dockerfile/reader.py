@@ -249,8 +249,8 @@ def _label(path: str, directory: str) -> str:
     """Return the name that tells a Dockerfile from others for the same project, or "" for the default."""
     dockerfile_dir = posixpath.dirname(path) or "."
     is_auxiliary = posixpath.basename(dockerfile_dir).lower() in DEPLOYMENT_DIRS or _PACKAGING_DIRECTORY.match(path)
-    is_auxiliary = is_auxiliary or is_generic_source_dir(dockerfile_dir)
-    plain = dockerfile_dir == directory or (is_auxiliary and posixpath.dirname(dockerfile_dir) in (directory, ""))
+    is_generic = is_auxiliary or is_generic_source_dir(dockerfile_dir)
+    plain = dockerfile_dir == directory or (is_generic and posixpath.dirname(dockerfile_dir) in (directory, ""))
     named = "" if plain else to_component_name(posixpath.basename(dockerfile_dir))
     return _distinct_variant(path) or ("" if named in _FLAVORS else named)
 
