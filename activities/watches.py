@@ -191,3 +191,13 @@ class WatchActivities:
         await self._store.events.add(
             AppEvent(time=self._clock(), app=app, component=component, instance=instance, kind=kind, message=message)
         )
+
+
+async def request_healing(client: Client, app: str) -> None:
+    """Have an application's health watch restore its revision, as after a provider's return. It may have no watch."""
+    batch = ProviderEventBatch(provider_id="", cursor=0, status="active")
+    try:
+        await client.get_workflow_handle(f"watch.{app}").signal("provider_events", batch)
+    except RPCError as error:
+        if error.status != RPCStatusCode.NOT_FOUND:
+            raise

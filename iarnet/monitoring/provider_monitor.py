@@ -51,6 +51,7 @@ class ProviderMonitor:
     this node's own, they count by their leases. `is_adopted` tells whether an application's instances with this
     node's own label are watched through another provider. `sum_machine_usage` returns `own_usage` of the other
     providers on its machine, which is not foreign either. `secrets` redacts the log lines of a problem.
+    `request_healing` is called with each degraded application after an outage that was too short to be published.
 
     Attributes:
         own_usage: What the managed instances of this provider used at the last measurement.
@@ -69,7 +70,10 @@ class ProviderMonitor:
         is_adopted: Callable[[str], bool] = lambda app: False,
         sum_machine_usage: Callable[[], Resources] = Resources,
         secrets: SecretStore | None = None,
+        request_healing: Callable[[str], Awaitable[None]] | None = None,
     ) -> None:
+        self._request_healing = request_healing
+        self._has_brief_outage = False
         self.provider = provider
         self.own_usage = Resources()
         self._sum_machine_usage = sum_machine_usage
@@ -343,6 +347,16 @@ class ProviderMonitor:
 
     async def _save_health(self, health: ProviderHealth) -> None:
         await self._save_state("active" if health.reachable else "unreachable", health)
+        if health.reachable and self._has_brief_outage and self._status != "unreachable":
+            await self._heal_waiting_apps()
+        self._has_brief_outage = not health.reachable and self._status == "active"
+
+    async def _heal_waiting_apps(self) -> None:
+        """Heal what a change has left waiting for this provider. No watch has heard that it was gone."""
+        names = {each.app for each in await self._store.instances.list(provider_id=self.provider.info.id)}
+        for app in await self._store.apps.list():
+            if self._request_healing and app.name in names and app.status == "degraded":
+                await self._request_healing(app.name)
 
     async def _save_state(self, status: ProviderStatus, health: ProviderHealth) -> None:
         await self._store.providers.save_state(

@@ -12,6 +12,7 @@ from activities.certificates import ensure_certificate_watch
 from activities.errors import to_deployment_failure
 from activities.options import SHARED_TASK_QUEUE
 from activities.reconcile import start_reconciliation
+from activities.watches import request_healing
 from iarnet.data.backups.fence import is_fenced
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.federation.adoption.adoption import AdoptionService
@@ -20,7 +21,6 @@ from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.standby import StandbyService
 from iarnet.federation.forwarded_requests import ApiForwarding
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
-from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.app import AppEvent
 from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
@@ -105,12 +105,7 @@ class NodeControl:
 
     async def request_healing(self, app: str) -> None:
         """Signal the health watch, as the return of a provider does."""
-        batch = ProviderEventBatch(provider_id="", cursor=0, status="active")
-        try:
-            await self._client.get_workflow_handle(f"watch.{app}").signal("provider_events", batch)
-        except RPCError as error:
-            if error.status != RPCStatusCode.NOT_FOUND:
-                raise
+        await request_healing(self._client, app)
 
     def validate_certificate(self, chain: str, key: str, host: str) -> Certificate:
         """Check a certificate as an upload is checked."""

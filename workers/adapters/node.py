@@ -14,7 +14,7 @@ from temporalio.client import Client
 from activities.groups import notify_group_workflow
 from activities.leases import notify_lease_workflow
 from activities.node_selection import NodeSelector, multi_node_selector, standalone_node_selector
-from activities.watches import WatchActivities
+from activities.watches import WatchActivities, request_healing
 from iarnet.config.settings import Settings
 from iarnet.federation.groups.service import GroupService
 from iarnet.models.provider import LOCAL_CLUSTER_ID
@@ -79,7 +79,7 @@ async def open_node_adapters(
     )
     stack.push_async_callback(sharing.aclose)
     await sharing.controllers.load()
-    monitors = ProviderMonitorRegistry(partial(_create_monitor, local, sharing))
+    monitors = ProviderMonitorRegistry(partial(_create_monitor, local, sharing, client))
     stack.push_async_callback(monitors.aclose)
     peer_providers = PeerProviderSupervisor(local, client, monitors, sharing.controllers)
 
@@ -125,7 +125,11 @@ async def open_node_adapters(
 
 
 def _create_monitor(
-    local: LocalAdapters, sharing: NodeSharing, provider: Provider, sum_machine_usage: Callable[[], Resources]
+    local: LocalAdapters,
+    sharing: NodeSharing,
+    client: Client,
+    provider: Provider,
+    sum_machine_usage: Callable[[], Resources],
 ) -> ProviderMonitor:
     """Create a provider's monitor. The node's limits apply to its own providers, and the reserve to its machine."""
     settings, limits, reserve = local.settings, ProviderLimits(), Resources()
@@ -148,6 +152,7 @@ def _create_monitor(
         is_adopted,
         sum_machine_usage,
         local.secrets,
+        partial(request_healing, client),
     )
 
 

@@ -330,3 +330,25 @@ async def test_ignores_a_peers_events_about_unrecorded_instances(store: SqlStore
         provider.exit_instance(each.name)
     assert [event.instance.name for event in (await anext(batches)).events] == ["recorded"]
     running.cancel()
+
+
+async def test_heals_a_degraded_application_after_an_outage_that_was_not_published(store: SqlStore) -> None:
+    provider, healed = MemoryProvider("one"), list[str]()
+
+    async def heal(app: str) -> None:
+        healed.append(app)
+
+    await store.apps.create("shop", GitSource(url="https://example.com/shop"))
+    await store.instances.record_intent(spec(app="shop"), "one")
+    monitor = ProviderMonitor(provider, store, "here", clock, NoopGateway(), request_healing=heal)
+    running = asyncio.create_task(monitor.run())
+    await anext(monitor.follow(0))
+    for status in ("running", "degraded"):
+        provider.reachable = False
+        await monitor.measure()
+        await store.apps.set_status("shop", status)
+        provider.reachable = True
+        await monitor.measure()
+        await monitor.measure()
+    running.cancel()
+    assert healed == ["shop"]
