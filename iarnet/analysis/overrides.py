@@ -60,13 +60,13 @@ from iarnet.models.component import (
 from iarnet.models.container import ContainerOptions
 from iarnet.models.job import JobSchedule
 from iarnet.models.listen_address import parse_host_ip
+from iarnet.models.names import HIGH_AVAILABILITY_KEY
 from iarnet.models.release_phase import ReleasePhase
 from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import (
     ALL_COMPONENTS,
     ANALYSIS_SETTINGS,
     GENERATE_VALUE,
-    HIGH_AVAILABILITY_KEY,
     UNSET_VALUE,
     format_variable_key,
     parse_variable_key,

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from iarnet.cli.arguments import is_app_name, parse_key_values
 from iarnet.cli.session import CliSession
 from iarnet.errors import InvalidInput
-from iarnet.models.variables import HIGH_AVAILABILITY_KEY
+from iarnet.models.names import HIGH_AVAILABILITY_KEY
 
 _SHORT_KEY = re.compile(r"((?P<component>[a-z0-9-]+)\.)?(?P<name>[A-Za-z_][A-Za-z0-9_]*)")
 _EXAMPLES = {"--set": "web.replicas=2", "--secret": "web.env.TOKEN=name"}

@@ -2,3 +2,6 @@
 
 DEFAULT_PROJECT = "default"
 """The project of everything that was created without one. It always exists."""
+
+HIGH_AVAILABILITY_KEY = "*.high_availability"
+"""The override of the top-level key `high_availability` of `iarnet.yaml`."""

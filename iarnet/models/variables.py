@@ -13,8 +13,6 @@ from iarnet.models.hashing import compute_hash
 
 ALL_COMPONENTS = "*"
 """Stands for the component in the override key of an application variable."""
-HIGH_AVAILABILITY_KEY = f"{ALL_COMPONENTS}.high_availability"
-"""The override of the top-level key `high_availability` of `iarnet.yaml`."""
 COMPOSE_FILE, COMPOSE_PATH_SEPARATOR = "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR"
 DEFAULT_PATH_SEPARATOR = ":"
 COMPOSE_SETTINGS = (COMPOSE_FILE, COMPOSE_PATH_SEPARATOR, "COMPOSE_PROFILES")

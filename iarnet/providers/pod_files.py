@@ -80,7 +80,7 @@ class PodFiles:
             headers: dict[str, bytes] = {}
             summarize_files(sizes, include, lambda path: headers.setdefault(path, b""))
             lines = await self._read_lines(name, _READ_HEADERS, [*headers]) if headers else []
-        except (Conflict, _NotRunnable):
+        except Conflict:  # it has stopped, or its image lacks a program
             return FileScan(), ()
         found = zip([*headers], lines, strict=False)
         headers |= {path: bytes.fromhex(line) for path, line in found if re.fullmatch("(?:[0-9a-f]{2})*", line)}
@@ -115,12 +115,8 @@ class PodFiles:
         problems = [line for line in errors.decode(errors="replace").splitlines() if _CHANGED_FILE not in line]
         # GNU tar reports a file that has grown, such as a log, with the status 1.
         if status and (problems or not errors or status != 1):
-            kind = _NotRunnable if status in _NOT_RUNNABLE else ProviderRefused
+            kind = Conflict if status in _NOT_RUNNABLE else ProviderRefused
             raise kind(problems[0][:200] if problems else f"exit code {status}", where=name, hint="Use a volume.")
-
-
-class _NotRunnable(ProviderRefused):
-    """The image lacks a program."""
 
 
 def _parse_listing(lines: Sequence[str], include: tuple[str, ...]) -> dict[str, int | None]:

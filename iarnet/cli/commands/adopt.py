@@ -31,7 +31,10 @@ def adopt_app(
 
 
 def list_adoptable_apps(ctx: typer.Context) -> None:
-    """List the applications of other controllers, and what an adoption would not carry over."""
+    """List the applications of other controllers.
+
+    Each comes with what an adoption would refuse or not carry over.
+    """
     session = get_session(ctx)
     found = session.client.get("adoptions")
     if session.output.json or not found["apps"]:

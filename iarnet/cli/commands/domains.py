@@ -37,7 +37,7 @@ _DomainArgument = Annotated[
 
 
 def list_domains(ctx: typer.Context, app: AppFilterArgument = None) -> None:
-    """List domains, the state of their certificates, and the DNS records to create."""
+    """List domains, their certificates and their DNS records."""
     session = get_session(ctx)
     found = _fetch_domains(session, app)
     if session.output.json:

@@ -53,7 +53,7 @@ async def test_applications(client: httpx.AsyncClient, shop: ApiContext) -> None
                 "id": "shop",
                 "name": "Web Shop",
                 "git_url": "https://example.com/shop.git",
-                "status": "running",
+                "status": "error",  # its database has failed
                 "components_count": 2,
                 "created_at": created.isoformat().replace("+00:00", "Z"),
             }
@@ -67,7 +67,7 @@ async def test_application(client: httpx.AsyncClient) -> None:
         "name": "Web Shop",
         "git_url": "https://example.com/shop.git",
         "local_path": ".",
-        "status": "running",
+        "status": "error",
         "components": {
             "web": {"type": "web", "status": "running", "provider_id": "memory"},
             "db": {"type": "database", "status": "error", "provider_id": "memory"},

@@ -27,7 +27,7 @@ async def test_app_reports_component_states_and_addresses(client: httpx.AsyncCli
     assert {c["name"]: c["state"] for c in found["components"]} == {"web": "running", "db": "failed"}
     assert found["warnings"][0]["message"] == "a guess"
     assert found["deployment"]["status"] == "succeeded"
-    assert (found["revision"], found["status"], found["commit"]) == (2, "running", "c" * 40)
+    assert (found["revision"], found["status"], found["commit"]) == (2, "degraded", "c" * 40)
     assert (await client.get(f"{V1}/apps")).json()["apps"] == [found]
 
 

@@ -45,7 +45,7 @@ class FakeNode:
         monkeypatch.setattr(quickstart.Quickstart, "_find_node_process", lambda _: None)
 
     def _get(self, _path: str) -> Any:
-        return {"apps": [{"name": name, "status": status} for name, status in self.apps.items()]}
+        return {"apps": [{"name": name, "status": status, "controller": ""} for name, status in self.apps.items()]}
 
     def _iarnet(self, group: str, verb: str, app: str) -> int:
         self.commands.append((group, verb, app))
