@@ -207,8 +207,8 @@ def test_completed_job_is_not_restarted(running: NodeProcess, repositories: Path
     first = started_at(engine, "iarnet-jobs-after-r1-0")
     engine.kill(find_container(engine, "iarnet-jobs-after-r1-0"))
     wait_for_restart(engine, "iarnet-jobs-after-r1-0", first)
+    until(lambda: running.api("GET", "/api/v1/apps/jobs").json()["status"] == "running", "the restart is recorded")
     assert engine.inspect_container(find_container(engine, "iarnet-jobs-migrate-r1-0"))["State"] == ended
-    assert running.api("GET", "/api/v1/apps/jobs").json()["status"] == "running"
 
 
 @pytest.mark.slow
