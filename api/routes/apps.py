@@ -1,11 +1,11 @@
 """Routes that list, create, describe and delete applications."""
 
-from contextlib import suppress
 from typing import Annotated
 
 from fastapi import APIRouter, Query, Request, Response
 from pydantic import ConfigDict
 
+from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleProjectsDep, authorize_resource, require
@@ -16,7 +16,7 @@ from api.validation.git_sources import resolve_git_source
 from api.validation.resource_apps import require_ordinary_app
 from api.views.app_list import AppList, AppOrder, load_app_list
 from api.views.apps import AppView, ComponentView, load_app_view
-from api.views.network_apps import load_network_apps
+from api.views.network_apps import load_network_apps, require_not_deployed_elsewhere
 from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
 from iarnet.errors import (
     AlreadyExists,
@@ -105,7 +105,7 @@ async def create_app(
     git = await resolve_git_source(scope, body.url, body.ref, body.credential, body.subdir)
     name = body.name or derive_name("", body.url)
     app, run = await create_and_import_app(
-        context.store,
+        context,
         starter,
         name,
         git,
@@ -213,7 +213,7 @@ async def list_components(app: AppName, context: ContextDep) -> ComponentList:
 
 
 async def create_and_import_app(
-    store: Store,
+    context: ApiContext,
     starter: WorkflowStarter,
     name: str,
     git: GitSource,
@@ -229,8 +229,12 @@ async def create_and_import_app(
     If the node crashes in between, the startup sweep starts the missing run. With `replace`, an uploaded
     application of the project may get another source. Any other has triggers and previews that need its repository.
     """
-    with suppress(NotFound):
+    store = context.store
+    try:
         app = await store.apps.get(name)
+    except NotFound:
+        require_not_deployed_elsewhere(context.forwarding, principal, name, git)
+    else:
         if replace and app.project == project and app.git.is_upload and app.git.url != git.url:
             return app, await starter.import_app(ImportRequest(app=name, git=git, mode="replace"), git.ref)
     take_from = principal.list_projects("app.delete")

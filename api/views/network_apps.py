@@ -9,7 +9,7 @@ from pydantic import BaseModel, ValidationError
 from api.errors import ProblemDetails
 from api.views.app_list import AppList
 from api.views.apps import AppView
-from iarnet.errors import Forbidden, IarnetError, NodeUnreachable, NotFound, ProviderError
+from iarnet.errors import AlreadyExists, Forbidden, IarnetError, NodeUnreachable, NotFound, ProviderError
 from iarnet.federation.forwarded_requests import (
     ApiForwarding,
     create_lost_error,
@@ -33,6 +33,24 @@ _LIST_TIMEOUT_S, _VIEW_TIMEOUT_S = 5.0, 15.0
 def list_visible_records(forwarding: ApiForwarding | None, principal: Principal) -> list[ControlRecord]:
     """Return the records of other controllers' applications, if the principal administers an admin node."""
     return forwarding.list_records() if forwarding and principal.is_allowed("app.adopt") else []
+
+
+def require_not_deployed_elsewhere(
+    forwarding: ApiForwarding | None, principal: Principal, name: str, git: GitSource
+) -> None:
+    """Raise `AlreadyExists` if a running controller has an application with this name and repository.
+
+    A second one would hide it from this node, and keep this node from adopting it.
+    """
+    for record in list_visible_records(forwarding, principal):
+        if forwarding is None or record.claim.app != name or forwarding.is_lost(record.claim):
+            continue
+        if (app := forwarding.read_app(record)) and app.git.url == git.url:
+            raise AlreadyExists(
+                f"{name} is already deployed from this repository, and {record.claim.controller_name} controls it.",
+                where=name,
+                hint=f"Deploy its latest commit with `iarnet deploy {name}`, or choose another name for a copy.",
+            )
 
 
 async def load_network_apps(store: Store, forwarding: ApiForwarding | None, principal: Principal) -> list[AppView]:

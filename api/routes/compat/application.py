@@ -72,7 +72,7 @@ async def create_app(
     """Create an application and start importing its repository."""
     git = await resolve_git_source(scope, body.git_url, body.branch)
     app, run = await create_and_import_app(
-        context.store,
+        context,
         starter,
         derive_name(body.name, body.git_url),
         git,
