@@ -14,7 +14,7 @@ from activities.newer_instances import check_volume_locations
 from activities.options import build_task_queue, node_task_queue
 from iarnet.apps.default_domains import DefaultDomains
 from iarnet.apps.prepare.carried_data import CarriedData, find_carried_data
-from iarnet.apps.prepare.entry_providers import select_ingress_providers
+from iarnet.apps.prepare.domain_plan import DomainPlanner
 from iarnet.apps.prepare.forced_replacements import RecordReplacements, record_forced_replacements
 from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.apps.prepare.image_pins import (
@@ -24,8 +24,9 @@ from iarnet.apps.prepare.image_pins import (
     require_deliverable_updates,
 )
 from iarnet.apps.prepare.images import check_image_access, plan_builds
-from iarnet.apps.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
-from iarnet.apps.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
+from iarnet.apps.prepare.network_plan import NetworkPlan, NetworkPlanner
+from iarnet.apps.prepare.placement import PlacementResult
+from iarnet.apps.prepare.provider_selection import ProviderSelector
 from iarnet.apps.prepare.revisions import RevisionResolver, TargetRevision
 from iarnet.apps.prepare.rollouts import RolloutPlanner
 from iarnet.apps.prepare.snapshot import AppStateSnapshot, load_app_snapshot
@@ -33,30 +34,21 @@ from iarnet.apps.prepare.written_files import WrittenFileReviewer
 from iarnet.apps.settings.planner import SettingsPlan, SettingsPlanner
 from iarnet.data.backups.fence import require_complete_volumes
 from iarnet.data.bindings.revisions import describe_unmatched_bindings
-from iarnet.data.bindings.status import find_volume_provider
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
     IarnetError,
-    InsufficientCapacity,
     MissingVariable,
     PayloadTooLarge,
-    ProviderUnavailable,
-    StopUnconfirmed,
-    VolumeUnavailable,
 )
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
-from iarnet.models.domains import Domain
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
 from iarnet.models.plan import WARNING_PREFIX, IrreversibleEffect, Operation, Plan
-from iarnet.models.pool import build_unknown_pool_error
-from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.retention import RetentionPolicy
-from iarnet.models.traffic import is_served_natively
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
 from iarnet.monitoring.failure_points import load_failure_points, predict_domain_failure_points
 from iarnet.planning.completed_jobs import (
@@ -83,7 +75,6 @@ from iarnet.planning.plan_notes import (
     unremovable_instance_notes,
 )
 from iarnet.planning.port_discovery import add_port_discovery
-from iarnet.planning.public_urls import https_urls_by_port
 from iarnet.planning.release_phase import ReleasePlanner, add_release_steps, add_setup_hints
 from iarnet.planning.resource_demands import (
     add_grants,
@@ -100,10 +91,8 @@ from iarnet.scheduling.placement.capacity import allocatable_resources
 from iarnet.store.base import Clock, Store
 from iarnet.store.placement_context import PlacementContexts
 from iarnet.tasks.job_runs import add_job_builds, describe_unrunnable_schedules
-from iarnet.traffic.firewall.client_providers import list_client_providers
 from iarnet.traffic.published_ports import is_host_reachable
 
-_INGRESS_HTTPS_PORT = 443
 _MAX_PLAN_BYTES = 1_500_000
 _CAUSES_WITHOUT_NEW_IMAGES = ("heal", "recover", "migrate", "scale")
 _SELECTION_LEASE_S = 60.0
@@ -136,15 +125,14 @@ class PlanningActivities:
         self._record_replacements = record_replacements
         self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
-        self._default_domains = default_domains
-        self._contexts = contexts or PlacementContexts(store, node)
+        self._selector = ProviderSelector(store, providers, node, images, contexts or PlacementContexts(store, node))
         self._images = images
         self._clock = clock
-        self._https_port = https_port
         self._store = store
         self._providers = providers
         self._ports = ports
-        self._networking = NetworkPlanner(providers, ports, partial(is_host_reachable, store, node))
+        networking = NetworkPlanner(providers, ports, partial(is_host_reachable, store, node))
+        self._networking = DomainPlanner(store, self._selector, networking, default_domains, owner, https_port)
         self._revisions = revisions
         self._owner = owner
         self._node = node
@@ -212,7 +200,7 @@ class PlanningActivities:
         snapshot = await load_app_snapshot(self._store, self._providers, self._owner, request.app)
         latest = await self._revisions.resolve_latest(request.app)
         scope = dependency_closure(request.components, [c.name for c in latest.components], latest.edges)
-        placer = await self._create_placer(ChangeRequest(app=request.app), latest, snapshot)
+        placer = await self._selector.create_placer(ChangeRequest(app=request.app), latest, snapshot)
         placement = placer.place(scope or None).placement
         if request.reserve:
             until = self._clock() + timedelta(seconds=_SELECTION_LEASE_S)
@@ -257,7 +245,7 @@ class PlanningActivities:
         if _deletes_data(prepare):
             saved = await self._store.saved_files.list(prepare.request.app)
             used |= {each.provider_id for each in saved if each.storage == "container"}
-        active = [s.info.id for s in self._candidate_providers(snapshot) if s.info.id in used & snapshot.active]
+        active = [s.info.id for s in self._selector.list_candidates(snapshot) if s.info.id in used & snapshot.active]
         release = {id: await self._volumes_to_delete(prepare, id, snapshot) for id in active}
         operations, kept = diff_instances(
             InstanceDiffInput(
@@ -310,7 +298,7 @@ class PlanningActivities:
         """Plan a deployment, and plan it again with more volumes if it would leave data behind."""
 
         async def plan_target(target: TargetRevision, filled: Collection[str]) -> tuple[TargetRevision, Plan]:
-            placed = await self._place(prepare, target.revision, snapshot, rollouts)
+            placed = await self._selector.place(prepare, target.revision, snapshot, rollouts)
             if _moves_instance_name(target.revision, placed.placement, snapshot):
                 target = await self._revisions.renumber_target(target)
             return target, await self._plan_deployment(prepare, target, placed, snapshot, rollouts, filled)
@@ -351,7 +339,7 @@ class PlanningActivities:
     ) -> Plan:
         """Plan without reserving capacity. The volumes of the components `filled` get their old instances' files."""
         revision, request = target.revision, prepare.request
-        network = await self._plan_network(prepare, revision, placed.placement, snapshot, placed.scope)
+        network = await self._networking.plan(prepare, revision, placed.placement, snapshot, placed.scope)
         desired = await self._list_desired_instances(target, network, snapshot, rollouts)
         staging = await rollouts.stage(revision, desired, network)
         actual = invalidate_jobs(revision, snapshot.actual) if _repeats_jobs(prepare) else snapshot.actual
@@ -505,153 +493,6 @@ class PlanningActivities:
             is_present = await self._images.for_architecture(state.info.architecture).has_image(desired.spec.image)
         return replace(desired, build=None) if is_present else desired
 
-    def _candidate_providers(self, snapshot: AppStateSnapshot) -> list[ProviderState]:
-        """Exclude providers that only other nodes can reach. Inactive ones stay, so placement can report why."""
-        local_ids = {provider.info.id for provider in self._providers.all()}
-        # A peer's provider is attached on first use.
-        local_ids |= {id for id, s in snapshot.states.items() if s.info.node_id and s.info.home == self._node}
-        return [s for s in snapshot.states.values() if s.info.id in local_ids or s.status != "active"]
-
-    async def _create_placer(
-        self, request: ChangeRequest, revision: Revision, snapshot: AppStateSnapshot
-    ) -> RevisionPlacer:
-        await self._require_pools(revision)
-        for group in sorted({c.placement.group for c in revision.components if c.placement and c.placement.group}):
-            await self._store.groups.require_membership(group)
-        candidates = self._candidate_providers(snapshot)
-        architectures = await find_image_architectures(self._images, revision, candidates)
-        constraints = [component.placement for component in revision.components if component.placement]
-        context = await self._contexts.load_for_app(revision.app, constraints)
-        mounted = {each.binding.resource for each in revision.bindings if each.binding.mount}
-        mounted -= {*snapshot.new_resources}
-        locations = {name: id for name in mounted if (id := await find_volume_provider(self._store, name))}
-        locations |= dict.fromkeys(snapshot.new_resources, "")
-        return RevisionPlacer(request, revision, snapshot, candidates, architectures, context, locations)
-
-    async def _require_pools(self, revision: Revision) -> None:
-        if required := {c.name: c.placement.pool for c in revision.components if c.placement and c.placement.pool}:
-            known = {pool.name for pool in await self._store.pools.list_pools()}
-            for component, pool in required.items():
-                if pool not in known:
-                    raise build_unknown_pool_error(pool, where=f"{component}.placement.pool")
-
-    async def _place(
-        self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot, rollouts: RolloutPlanner
-    ) -> PlacementResult:
-        request, names = prepare.request, [c.name for c in revision.components]
-        scope = dependency_closure(request.components, names, revision.edges) if request.components else None
-        scope = rollouts.adjust_scope(scope, names)
-        if prepare.compensation:
-            request = request.model_copy(update={"force": False, "refusals": ()})
-        try:
-            return (await self._create_placer(request, revision, snapshot)).place(scope, prepare.pins)
-        except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed) as error:
-            if prepare.compensation:
-                raise _retryable_in_rollback(prepare, snapshot, error) from None
-            # A watch repeats its own changes, and a plan reports the present state.
-            may_wait = not prepare.dry_run and request.cause not in ("heal", "recover", "migrate")
-            if may_wait and isinstance(error, InsufficientCapacity):
-                await self._require_needed_providers(prepare, revision, snapshot, scope, error)
-            raise
-
-    async def _require_needed_providers(
-        self,
-        prepare: PrepareChangeInput,
-        revision: Revision,
-        snapshot: AppStateSnapshot,
-        scope: set[str] | None,
-        error: InsufficientCapacity,
-    ) -> None:
-        """Raise the retryable `ProviderUnavailable` if placement failed only because providers are unreachable.
-
-        They may be restarting, and a node that has just restarted has yet to hear from its peers.
-        """
-        down = {
-            state.info.id: state.model_copy(update={"status": "active"})
-            for state in snapshot.states.values()
-            if state.status == "unreachable"
-        }
-        if not down:
-            return
-        placer = await self._create_placer(
-            prepare.request, revision, replace(snapshot, states=snapshot.states | down)
-        )
-        try:
-            needed = ", ".join(sorted(down.keys() & placer.place(scope, prepare.pins).placement.provider_ids))
-        except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed):
-            return
-        if needed:
-            hint = f"Restore {needed} or add a provider, then run `iarnet retry {revision.app}`."
-            raise ProviderUnavailable(error.message, where=needed, component=error.component, hint=hint)
-
-    async def _plan_network(
-        self,
-        prepare: PrepareChangeInput,
-        revision: Revision,
-        placement: Placement,
-        snapshot: AppStateSnapshot,
-        scope: set[str] | None,
-    ) -> NetworkPlan:
-        """Plan the networking, and store the new default domains that it can serve."""
-        plan = partial(self._plan_with_domains, prepare, revision, placement, snapshot, scope)
-        defaults = await self._default_domains.plan(revision) if self._default_domains else []
-        if snapshot.adopter_id and prepare.request.cause == "heal":  # a new URL would replace healthy instances
-            defaults = [each for each in defaults if any(each.host == known.host for known in snapshot.domains)]
-        network = await plan(defaults)
-        notes = [f"{each.component} has the domain {each.host}" for each in defaults if not each.url]
-        if snapshot.is_preview and not (defaults or snapshot.domains):
-            notes = [f"{WARNING_PREFIX}the preview has no domain, because no component publishes an HTTP port"]
-        if unserved := [each for each in defaults if each.url and not network.is_served_here(each.component)]:
-            defaults = [each for each in defaults if each not in unserved]
-            network = await plan(defaults)
-            notes += [
-                f"{d.component} is not served at {d.host}: this node's gateway does not reach it" for d in unserved
-            ]
-        if self._default_domains and defaults and not prepare.dry_run:
-            await self._default_domains.add(revision.app, defaults)
-        return replace(network, notes=(*network.notes, *notes))
-
-    async def _plan_with_domains(
-        self,
-        prepare: PrepareChangeInput,
-        revision: Revision,
-        placement: Placement,
-        snapshot: AppStateSnapshot,
-        scope: set[str] | None,
-        defaults: Sequence[Domain],
-    ) -> NetworkPlan:
-        added = [each for each in snapshot.domains if not each.is_default]
-        domains = [*added, *defaults]
-        own = (s.info.id for s in self._candidate_providers(snapshot) if s.info.origin == "internal")
-        used = [snapshot.states[id].info.capabilities for id in placement.provider_ids]
-        https_port = _INGRESS_HTTPS_PORT if len(used) == 1 and used[0].native_services else self._https_port
-        clients = await list_client_providers(self._store, revision.app, snapshot.firewall_rules)
-        # The base domain points to this node. But a domain that an Ingress serves must stay in its cluster.
-        if any(each.url for each in defaults) and not (added and is_served_natively(snapshot.services)):
-            clients |= {LOCAL_PROVIDER_ID}
-        usable = snapshot.active - {*prepare.request.avoid_providers}
-        candidates = [state.info for state in self._candidate_providers(snapshot) if state.info.id in usable]
-        if snapshot.adopter_id and domains:
-            clients |= select_ingress_providers(candidates, {snapshot.adopter_id}, snapshot.used)
-        witnesses = {"", *(each.id for each in revision.witnesses)} if revision.witnesses else set()
-        return await self._networking.plan(
-            NetworkingRequest(
-                revision=revision,
-                placement=placement,
-                snapshot=snapshot,
-                scope=scope,
-                owner=self._owner,
-                epoch=prepare.deployment.epoch,
-                public_urls=partial(https_urls_by_port, domains=domains, https_port=https_port),
-                domains=domains,
-                dry_run=prepare.dry_run,
-                rolling_back=prepare.compensation,
-                controller_ids=[id for id in own if id not in prepare.request.avoid_providers],
-            ),
-            clients & {info.id for info in candidates},
-            select_ingress_providers(candidates, witnesses, snapshot.used),
-        )
-
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> list[Lease]:
         limits = {provider_id: allocatable_resources(state) for provider_id, state in snapshot.states.items()}
         cpu_limited = {id for id, state in snapshot.states.items() if state.limits.cpu_millis is not None}
@@ -740,17 +581,6 @@ def _moves_instance_name(revision: Revision, placement: Placement, snapshot: App
         and placement.get_provider_id(i.component, i.replica) not in (None, i.provider_id)
         for i in snapshot.actual
     )
-
-
-def _retryable_in_rollback(
-    prepare: PrepareChangeInput, snapshot: AppStateSnapshot, error: IarnetError
-) -> IarnetError:
-    """Make a rollback's capacity error retryable while the current provider may be restarting."""
-    unreachable = sorted(snapshot.unreachable - {*prepare.request.avoid_providers})
-    if not (prepare.compensation and unreachable):
-        return error
-    hint = f"The previous revision will be restored when {', '.join(unreachable)} is reachable again."
-    return ProviderUnavailable(error.message, where=", ".join(unreachable), component=error.component, hint=hint)
 
 
 def _assign_task_queues(plan: Plan, snapshot: AppStateSnapshot, node: str) -> Plan:
