@@ -51,7 +51,7 @@ class ProviderMonitor:
     this node's own, they count by their leases. `is_adopted` tells whether an application's instances with this
     node's own label are watched through another provider. `sum_machine_usage` returns `own_usage` of the other
     providers on its machine, which is not foreign either. `secrets` redacts the log lines of a problem.
-    `request_healing` is called with each degraded application after an outage that was too short to be published.
+    `request_healing` is called with each degraded or changing application after an outage that was not published.
 
     Attributes:
         own_usage: What the managed instances of this provider used at the last measurement.
@@ -346,16 +346,21 @@ class ProviderMonitor:
             await asyncio.sleep(_RECONNECT_INTERVAL_S)
 
     async def _save_health(self, health: ProviderHealth) -> None:
+        # Before the write, which may complete although the same outage cancels this task.
+        self._has_brief_outage |= not health.reachable and self._status == "active"
         await self._save_state("active" if health.reachable else "unreachable", health)
-        if health.reachable and self._has_brief_outage and self._status != "unreachable":
-            await self._heal_waiting_apps()
-        self._has_brief_outage = not health.reachable and self._status == "active"
+        if health.reachable and self._has_brief_outage:
+            if self._status != "unreachable":
+                await self._heal_waiting_apps()
+            self._has_brief_outage = False
 
     async def _heal_waiting_apps(self) -> None:
-        """Heal what a change has left waiting for this provider. No watch has heard that it was gone."""
+        """Heal what a change has left, or may yet leave, waiting for this provider. No watch knows of the outage."""
         names = {each.app for each in await self._store.instances.list(provider_id=self.provider.info.id)}
+        # In this order, because a change sets the status before it ends.
+        changing = {each.app for each in await self._store.deployments.list_running()}
         for app in await self._store.apps.list():
-            if self._request_healing and app.name in names and app.status == "degraded":
+            if self._request_healing and app.name in names and (app.status == "degraded" or app.name in changing):
                 await self._request_healing(app.name)
 
     async def _save_state(self, status: ProviderStatus, health: ProviderHealth) -> None:

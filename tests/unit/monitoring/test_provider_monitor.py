@@ -10,7 +10,7 @@ import pytest
 from iarnet.errors import ProviderUnavailable, StoreUnavailable
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
-from iarnet.models.provider import ProviderEvent, ProviderEventKind
+from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderState
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.models.source import GitSource
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, EXPECTED_RESTART_EVENTS
@@ -350,5 +350,34 @@ async def test_heals_a_degraded_application_after_an_outage_that_was_not_publish
         provider.reachable = True
         await monitor.measure()
         await monitor.measure()
+    running.cancel()
+    assert healed == ["shop"]
+
+
+async def test_heals_after_an_outage_that_cancels_the_write_of_the_state(
+    store: SqlStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    provider, healed, save_state = MemoryProvider("one"), list[str](), store.providers.save_state
+
+    async def heal(app: str) -> None:
+        healed.append(app)
+
+    async def save_and_cancel(state: ProviderState) -> None:
+        await save_state(state)
+        if state.status == "unreachable":
+            raise asyncio.CancelledError
+
+    await store.apps.create("shop", GitSource(url="https://example.com/shop"))
+    await store.instances.record_intent(spec(app="shop"), "one")
+    monitor = ProviderMonitor(provider, store, "here", clock, NoopGateway(), request_healing=heal)
+    running = asyncio.create_task(monitor.run())
+    await anext(monitor.follow(0))
+    monkeypatch.setattr(store.providers, "save_state", save_and_cancel)
+    provider.reachable = False
+    with pytest.raises(asyncio.CancelledError):
+        await monitor.measure()
+    await store.apps.set_status("shop", "degraded")
+    provider.reachable = True
+    await monitor.measure()
     running.cancel()
     assert healed == ["shop"]
