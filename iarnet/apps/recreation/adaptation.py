@@ -15,6 +15,26 @@ def rename_secrets(overrides: AppOverrides, names: Mapping[str, str]) -> AppOver
     return overrides.model_copy(update={"secrets": {key: names[name] for key, name in overrides.secrets.items()}})
 
 
+async def omit_borrowed_domains(
+    store: Store, app: str, configuration: AppConfiguration
+) -> tuple[AppConfiguration, list[str]]:
+    """Return the configuration without the domains that this node serves for other controllers, and notes on them.
+
+    A node's own domain has precedence, so the restored data would get the traffic of the running original.
+    """
+    own = (state.info.id for state in await store.providers.list_states() if not state.info.node_id)
+    borrowed = [each for id in own for each in await store.traffic.list_borrowed(id)]
+    holders = {domain.spec.host: each.app for each in borrowed for domain in each.domains}
+    notes = [
+        f"The domain {each.host} was left out, because this node serves it for {holders[each.host]} of another "
+        f"controller. To take it over, run `iarnet domains create -a {app} {each.host} {each.component}`."
+        for each in configuration.domains
+        if each.host in holders
+    ]
+    domains = tuple(each for each in configuration.domains if each.host not in holders)
+    return configuration.model_copy(update={"domains": domains}), notes
+
+
 def build_predecessor(app: str, inputs: RevisionInputs) -> Revision:
     """Return a revision from which a new one gets the backup's volume keys, image pins and kept keys."""
     components = tuple(

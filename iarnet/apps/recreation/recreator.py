@@ -6,7 +6,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from iarnet.apps.prepare.revisions import RevisionResolver
-from iarnet.apps.recreation.adaptation import build_predecessor, lift_constraints, pause_triggers, rename_secrets
+from iarnet.apps.recreation.adaptation import (
+    build_predecessor,
+    lift_constraints,
+    omit_borrowed_domains,
+    pause_triggers,
+    rename_secrets,
+)
 from iarnet.apps.recreation.resources import ResourceRecreator, map_resource_names
 from iarnet.apps.recreation.secrets import add_secrets, map_credential_scopes, map_secret_names
 from iarnet.data.backups.manifests import list_job_versions, read_manifest
@@ -206,11 +212,12 @@ class AppRecreator:
     ) -> None:
         app = await self.store.apps.get(restore.app)
         configuration, paused = pause_triggers(app.name, configuration, revision.components if revision else ())
+        configuration, omitted = await omit_borrowed_domains(self.store, app.name, configuration)
         await writer.complete(configuration, revision)
         for domain in await self.store.domains.list(app.name):
             if domain.certificate != "none":
                 await self.watch_certificate(domain.host)
-        await self._add_notes(restore, (*writer.notes, *paused))
+        await self._add_notes(restore, (*writer.notes, *omitted, *paused))
         if revision:
             await self.store.apps.set_revision(app.name, revision.number, app.epoch, revision.commit)
         fault_injection.crash_if_fault_armed("backup.recreated")
