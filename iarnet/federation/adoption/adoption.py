@@ -280,6 +280,11 @@ class AdoptionService:
             notes = (*entry.notes, *await pending.store_configuration(actor))
             entry = entry.model_copy(update={"notes": notes, "pending_import": None})
             await self._context.table.save(entry)
+        now, app = self._context.clock(), entry.claim.app
+        for note in notes:  # nobody reads the result of a standby's adoption
+            await self._context.store.events.add(
+                AppEvent(time=now, app=app, kind="adoption.loss", actor=actor, message=note)
+            )
         return entry
 
     async def _wait_for_providers(self, app: str, own_id: str) -> None:

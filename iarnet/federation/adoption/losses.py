@@ -63,7 +63,11 @@ def _list_backup_losses(state: AppState, is_trusted: bool) -> Iterator[str]:
     if state.backup_target and (obstacle := find_target_obstacle(state, is_trusted=is_trusted)):
         yield f"Scheduled backups go to the adopter's target local instead of {state.backup_target.name}: {obstacle}."
     if state.has_local_backups:
-        yield "The backups in directories of the controller's machine stay there. An S3 target is carried over."
+        yield (
+            "The backups in directories of the controller's machine stay there. To restore one, copy or mount its "
+            "target on the adopter, and add it with its key (`iarnet backups targets key`). "
+            "An S3 target is carried over."
+        )
 
 
 def _list_other_losses(state: AppState) -> Iterator[str]:

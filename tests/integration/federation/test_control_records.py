@@ -656,6 +656,8 @@ async def test_member_keeps_its_credentials_from_admin_nodes_that_it_does_not_tr
 
     assert await admin.secrets.names() == ["apps/main/password"]
     assert ["Git credential" in result.notes[0], "local instead of offsite" in result.notes[1]] == [True, True]
+    events = await admin.store.events.list("shop")
+    assert {each.message for each in events if each.kind == "adoption.loss"} == {*result.notes}
     assert [each.target for each in await admin.store.backup_policies.list_schedules()] == ["local"]
 
 
