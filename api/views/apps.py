@@ -303,7 +303,7 @@ def _list_problems(records: AppRecords) -> tuple[Problem, ...]:
         return ()
     problems = [
         *list_app_problems(records.app, records.revision, records.instances),
-        *explain_lost_providers(records.instances),
+        *explain_lost_providers(records.instances, records.providers),
     ]
     if records.app.revision and records.app.status not in CHANGING_STATUSES:
         problems += explain_unspread(records.revision, records.instances, records.providers)

@@ -23,6 +23,7 @@ ProviderEventKind = Literal[
 ]
 """The last three come from the monitor of a self-healing provider, not from the provider itself."""
 
+ADOPTED_NAME_SUFFIX = ", for adopted applications"
 LOCAL_PROVIDER_ID = "local-docker"
 """ID of the Docker provider on the node's own machine."""
 
@@ -167,7 +168,9 @@ class ProviderInfo(Value):
     @property
     def node_name(self) -> str:
         """The name of the node that owns it, for display. A peer's provider is named `{remote_id} on {node}`."""
-        return self.name.removeprefix(f"{self.remote_id} on ") if self.node_id else self.home
+        if not self.node_id:
+            return self.home
+        return (self.name.partition(" on ")[2] or self.name).removesuffix(ADOPTED_NAME_SUFFIX)
 
     @property
     def node_key(self) -> str:

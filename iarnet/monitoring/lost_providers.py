@@ -28,19 +28,22 @@ async def load_reported_records(store: Store, app: str | None = None) -> list[In
     return [each._replace(instance=mark_unknown(each.instance, lost)) for each in records] if lost else records
 
 
-def explain_lost_providers(instances: Iterable[Instance]) -> Iterator[Problem]:
+def explain_lost_providers(instances: Iterable[Instance], providers: Mapping[str, ProviderInfo]) -> Iterator[Problem]:
     """Yield a problem for each provider that has `unknown` instances."""
     components: dict[str, set[str]] = {}
     for instance in instances:
         if instance.state == "unknown":
             components.setdefault(instance.provider_id, set()).add(instance.component)
     for id, names in sorted(components.items()):
+        remedy = "Start its machine, or restore the connection. `iarnet providers ls` shows the reason."
+        if (info := providers.get(id)) and info.is_revoked:
+            remedy = f"{info.node_name} was revoked. Join a machine with that name, or place them elsewhere."
         yield Problem(
             code="provider-lost",
             component="",
             message=f"The provider {id} is unreachable. It is unknown whether {', '.join(sorted(names))} still "
             f"{'runs' if len(names) == 1 else 'run'} there.",
-            remedy="Start its machine, or restore the connection. `iarnet providers ls` shows the reason.",
+            remedy=remedy,
         )
 
 

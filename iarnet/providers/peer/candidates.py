@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from datetime import datetime
 
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
-from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.provider import ADOPTED_NAME_SUFFIX, LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.sharing import join_remote_id
 
@@ -87,7 +87,7 @@ def describe_adopted_provider(
     id = next((each.id for each in known if (each.node_id, each.remote_id) == (node_id, remote_id)), "")
     changes = {
         "id": id or _append_hash(derive_plain_id(node_name, provider_id), f"{node_id}/{remote_id}"),
-        "name": _clean_text(f"{provider_id} on {node_name}, for adopted applications"),
+        "name": _clean_text(f"{provider_id} on {node_name}{ADOPTED_NAME_SUFFIX}"),
         "type": "peer",
         "origin": "discovered",
         "node_id": node_id,

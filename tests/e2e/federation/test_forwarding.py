@@ -41,7 +41,8 @@ def test_application_is_managed_from_another_admin_node(tmp_path: Path, docker_u
         assert json.loads(first.removeprefix("data:"))["component"] == "ticker"
 
         # The command that first deployed it does not create a second one here.
-        assert f"{controller.name} controls it" in " ".join(admin.cli("deploy", source.url, "--name", app).err.split())
+        repeated = admin.cli("deploy", source.url, "--name", app)
+        assert f"{controller.name} controls it" in " ".join(repeated.err.split())
 
         # A change is refused until the printed command has run on the controller.
         refusal = " ".join(admin.cli("scale", "-a", app, "ticker=2").err.split())
