@@ -104,6 +104,15 @@ class ProviderCapabilities(Value):
         return "deny-egress" in self.firewall
 
     @property
+    def has_proxy(self) -> bool:
+        """Whether Envoy can carry its traffic: its gateway or, in a cluster, an application's gateway pod.
+
+        Staged rollouts, routes, weights, external endpoints, `limits`, `ejection`, `session_affinity` and scaling by
+        requests need that.
+        """
+        return self.tunnels if self.native_services else self.gateway
+
+    @property
     def networking(self) -> NetworkingKind:
         """How the provider's instances reach each other and are published."""
         if self.native_services:
