@@ -22,6 +22,7 @@ VERSIONS = MappingProxyType(
         "nodejs": "22.22.3",
         "nomad": "1.6.3",
         "seaweedfs": "4.18",
+        "traefik": "3.7.1",
     }
 )
 """Package name -> pinned version."""
@@ -33,6 +34,7 @@ KUBERNETES_PROGRAMS = MappingProxyType(
         "kubernetes-helm": ("helm",),
         "etcd": ("etcd",),
         "coredns": ("coredns",),
+        "traefik": ("traefik",),
     }
 )
 """Package name -> the programs that the test cluster takes from it."""

@@ -81,7 +81,7 @@ def main() -> None:
             packages.require_programs(packages.FOR_CLUSTER)
             return
         is_for_tests = arguments.command != "engine-up" and (arguments.tests or arguments.journeys or arguments.all)
-        # About 200 MB, which are downloaded while the images build.
+        # About 300 MB, which are downloaded while the images build.
         download = background.submit(conda_programs.ensure_kubernetes) if is_for_tests else None
         host = engine.start_engine()
         print_progress(f"engine  {host}")

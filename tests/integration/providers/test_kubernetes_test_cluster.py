@@ -10,6 +10,7 @@ import pytest
 
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
+from tests.support.providers.ingress_controller import run_ingress_controller
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tools.cluster.hosts import run_program
 from tools.cluster.kubernetes.init import KUBELET_SYSCTLS
@@ -40,6 +41,20 @@ def test_a_pod_pulls_from_the_mirror_writes_to_a_volume_and_resolves_names(kube:
         {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod},
     )
     kube.kubectl("wait", "-n", namespace, "pod/probe", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=120s")
+
+
+def test_the_ingress_controller_routes_a_host_and_publishes_its_address(kube: KubernetesCluster) -> None:
+    namespace = f"--namespace={kube.create_namespace()}"
+    server = ("httpd", "-f", "-p", "8080", "-h", "/etc")
+    kube.kubectl(
+        "run", "web", namespace, f"--image={kube.push_image(IMAGE)}", "--port=8080", "--expose", "--", *server
+    )
+    with run_ingress_controller(kube) as ingress:
+        rule = "--rule=web.example.org/*=web:8080"
+        kube.kubectl("create", "ingress", "web", namespace, f"--class={ingress.ingress_class}", rule)
+        assert ingress.get_when_served("http://web.example.org/hostname").text.strip() == "web"
+        status = until(lambda: kube.get("ingress/web", namespace)["status"]["loadBalancer"], "it has a status")
+        assert status == {"ingress": [{"ip": ingress.address}]}
 
 
 def test_a_service_account_has_only_the_given_permissions(kube: KubernetesCluster) -> None:
