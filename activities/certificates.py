@@ -13,6 +13,7 @@ from iarnet.errors import Conflict, GatewayError, GatewayRefused, NotFound, Rate
 from iarnet.models.activity_io import CertificateStatus, DomainProblem, IssueCertificateInput, IssueCertificateResult
 from iarnet.models.app import AppEvent
 from iarnet.models.domains import AcmeChallenge, Certificate, CertificateKind, Domain
+from iarnet.models.traffic import is_served_natively
 from iarnet.models.watch_state import CertificateWatchState
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
@@ -71,7 +72,13 @@ class CertificateActivities:
         except NotFound:
             return CertificateStatus()
         certificate = await self._store.domains.get_certificate(host)
+        is_delegated: bool | None = False
+        if domain.app and domain.certificate == "acme":
+            services = await self._store.traffic.list_services(domain.app)
+            is_delegated = is_served_natively(services) if services else None
         return CertificateStatus(
+            is_delegated=is_delegated,
+            from_acme=bool(certificate and certificate.from_acme),
             app=domain.app,
             kind=domain.certificate,
             renew_at=certificate.renew_at if certificate else None,
@@ -102,7 +109,7 @@ class CertificateActivities:
                 raise Conflict(
                     f"Domain {request.host} changed while its certificate was being issued.", where=request.host
                 )
-            await self._save(pair)
+            await self._save(pair, request.kind)
             await self._add_event(
                 domain, "certificate.issued", f"certificate for {domain.host} issued{_describe_issuance(pair)}"
             )
@@ -152,10 +159,10 @@ class CertificateActivities:
     async def _refresh(self, app: str) -> None:
         await (self._gateway if app else self._local_gateway).refresh(app)
 
-    async def _save(self, pair: IssuedCertificate) -> None:
+    async def _save(self, pair: IssuedCertificate, kind: CertificateKind) -> None:
         await self._secrets.put(pair.certificate.key, pair.key)
         fault_injection.crash_if_fault_armed("key.stored")
-        await self._store.domains.put_certificate(pair.certificate)
+        await self._store.domains.put_certificate(pair.certificate.model_copy(update={"from_acme": kind == "acme"}))
         fault_injection.crash_if_fault_armed("certificate.recorded")
 
     async def _delete_old_keys(self, certificate: Certificate) -> None:

@@ -33,6 +33,8 @@ _MAX_BACKOFF_S = 6 * 3600.0
 _MIN_RENEWAL_INTERVAL = timedelta(seconds=60)
 # Bounds the delay if a `changed` signal is lost because its sender crashed.
 _MAX_CHECK_INTERVAL = timedelta(days=1)
+# No signal announces that an application has left its cluster.
+_DELEGATION_CHECK_INTERVAL = timedelta(seconds=30)
 
 
 @workflow.defn
@@ -40,6 +42,7 @@ class CertificateWatch:
     """Workflow that obtains a domain's certificate and renews it after two thirds of its lifetime.
 
     A failure is recorded on the domain and retried with exponential backoff, or immediately when the domain changes.
+    While a cluster's Ingress serves an ACME domain, the workflow leaves its certificate to cert-manager.
     """
 
     @single_input_workflow_init
@@ -97,6 +100,12 @@ class CertificateWatch:
         self, status: CertificateStatus, kind: CertificateKind, *, force: bool
     ) -> datetime | None:
         """Renew the certificate if it is due. Return when to check again, or None to wait for a signal."""
+        if status.is_delegated or self._state.is_delegated:
+            is_delegated = status.is_delegated is not False
+            issued_as = "acme" if status.from_acme else ""
+            self._state = CertificateWatchState(host=self._state.host, kind=issued_as, is_delegated=is_delegated)
+            if is_delegated:
+                return await self._leave_to_cluster(status)
         if kind == "uploaded":
             return await self._report_expiry(status.expires_at)
         if status.renew_at and kind == self._state.kind and workflow.now() < status.renew_at:
@@ -104,6 +113,12 @@ class CertificateWatch:
         if self._state.retry_at and workflow.now() < self._state.retry_at and not force:
             return self._state.retry_at
         return await self._renew(status, kind)
+
+    async def _leave_to_cluster(self, status: CertificateStatus) -> datetime:
+        """Clear this node's last failure, and return when it would have to take over if the application moved."""
+        await self._set_problem("")
+        soon = workflow.now() + _DELEGATION_CHECK_INTERVAL
+        return max(status.renew_at, soon) if status.renew_at and status.from_acme else soon
 
     async def _report_expiry(self, expires_at: datetime | None) -> datetime | None:
         if expires_at is None or workflow.now() < expires_at:

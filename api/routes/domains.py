@@ -1,9 +1,9 @@
 """Routes that manage applications' domains and their certificates."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import Annotated
+from typing import Annotated, TypeVar
 
 from fastapi import APIRouter, Path
 
@@ -24,10 +24,12 @@ from api.validation.routes import load_components
 from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options
 from iarnet.errors import AlreadyExists, Forbidden, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
-from iarnet.models.domains import Certificate, Domain, DomainServer
+from iarnet.models.domains import Certificate, Domain
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import is_served_natively
 from iarnet.traffic.validation import check_domain_redirect, resolve_route_port
+
+T = TypeVar("T")
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 
@@ -201,8 +203,11 @@ async def _create_view_builder(context: ApiContext, domains: Sequence[Domain]) -
         ingress_errors, domain_errors = dict.fromkeys((context.http_port, context.https_port), error.message), {}
     services = await context.store.traffic.list_services()
     apps = {service.app for service in services if service.is_native}
+    lookup = context.domain_servers
+    servers = await _query_by_app(lookup.list_servers, domains) if lookup else {}
     return DomainViewBuilder(
-        servers=await _list_servers(context, domains),
+        servers=servers,
+        ingresses=await _query_by_app(lookup.describe_ingresses, domains) if lookup else {},
         node=context.node,
         http_port=context.http_port,
         https_port=context.https_port,
@@ -213,11 +218,11 @@ async def _create_view_builder(context: ApiContext, domains: Sequence[Domain]) -
     )
 
 
-async def _list_servers(context: ApiContext, domains: Sequence[Domain]) -> dict[str, list[DomainServer]]:
-    if (lookup := context.domain_servers) is None:
-        return {}
+async def _query_by_app(
+    query: Callable[[str, Sequence[Domain]], Awaitable[dict[str, T]]], domains: Sequence[Domain]
+) -> dict[str, T]:
     by_app: dict[str, list[Domain]] = {}
     for domain in domains:
         by_app.setdefault(domain.app, []).append(domain)
-    found = await asyncio.gather(*(lookup.list_servers(app, each) for app, each in by_app.items()))
-    return {host: servers for each in found for host, servers in each.items()}
+    found = await asyncio.gather(*(query(app, each) for app, each in by_app.items()))
+    return {host: answer for each in found for host, answer in each.items()}

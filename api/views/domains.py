@@ -9,7 +9,7 @@ from pydantic import Field
 from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
 from iarnet.models.base import ComponentName, Timestamp, Value
-from iarnet.models.domains import Certificate, CertificateKind, DnsRecord, Domain, DomainServer
+from iarnet.models.domains import Certificate, CertificateKind, DnsRecord, Domain, DomainServer, IngressStatus
 from iarnet.traffic.domain_servers import list_dns_records
 
 _EXPIRY_WARNING = timedelta(days=14)
@@ -18,10 +18,11 @@ _EXPIRY_WARNING = timedelta(days=14)
 class DomainView(Value):
     """Status of a domain.
 
-    `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
-    reports an upcoming failure, such as an expiring certificate. The node manages a domain that `is_default`, and
-    the console's, which has no `app`. `servers` are the gateways that take part in its application, and
-    `dns_records` lead to those that serve it.
+    `state` is `ready` (served at `url`), `waiting` (for its certificate), `pending` (for a cluster's ingress
+    controller or cert-manager) or `failed`. `problem` says why it will not be served as it is. `warning` says why it
+    is not served yet, or reports an upcoming failure, such as an expiring certificate. The node manages a domain
+    that `is_default`, and the console's, which has no `app`. `servers` are the gateways that take part in its
+    application, and `dns_records` lead to those that serve it, or to the ingress controller.
     """
 
     host: str = Field(examples=["shop.localhost"])
@@ -32,7 +33,7 @@ class DomainView(Value):
     certificate: CertificateKind
     allow_http: bool
     redirect_to: str | None
-    state: Literal["ready", "waiting", "failed"]
+    state: Literal["ready", "waiting", "pending", "failed"]
     is_default: bool = False
     problem: str = ""
     warning: str = ""
@@ -48,7 +49,7 @@ class DomainViewBuilder:
 
     The errors are keyed by ingress port and by domain. An empty domain error means that the gateway has not loaded
     the domain's certificate yet. The domains of `native_apps` are served by their cluster, on the default ports.
-    `servers` are keyed by domain. `node` is this node's name.
+    `servers` and `ingresses` are keyed by domain. `node` is this node's name.
     """
 
     def __init__(
@@ -61,8 +62,10 @@ class DomainViewBuilder:
         now: datetime,
         native_apps: Collection[str] = (),
         servers: Mapping[str, Sequence[DomainServer]] | None = None,
+        ingresses: Mapping[str, IngressStatus] | None = None,
         node: str = "",
     ) -> None:
+        self._ingresses = ingresses or {}
         self._servers = servers or {}
         self._node = node
         self._http_port = http_port
@@ -75,20 +78,30 @@ class DomainViewBuilder:
     def build(self, domain: Domain, certificate: Certificate | None) -> DomainView:
         """Return the view of a domain with its stored certificate."""
         tls = domain.certificate != "none"
-        certificate = certificate if tls else None
+        certificate, ingress = certificate if tls else None, self._ingresses.get(domain.host)
+        if ingress and domain.certificate == "acme":
+            # cert-manager is responsible, so this node's earlier attempts and other certificates do not count.
+            domain = domain.model_copy(update={"problem": ""})
+            certificate = certificate if certificate and certificate.from_acme else None
         problem, servers = self._problem(domain, certificate), tuple(self._servers.get(domain.host, ()))
         if servers and all(each.problem for each in servers):
             problem = problem or " ".join(each.problem for each in servers)
         used = certificate is not None and domain.host not in self._domain_errors
         state = "failed" if problem else "ready" if used or not tls else "waiting"
+        warning = self._warning(domain, certificate)
+        if ingress and domain.certificate == "acme":
+            warning = self._explain_cert_manager(ingress, certificate)
+            state = "pending" if state == "waiting" else state
+        if ingress and not ingress.addresses and state in ("ready", "pending"):
+            state, problem, warning = "pending", ingress.problem, ingress.reason
         return DomainView(
             **domain.model_dump(exclude={"problem", "url"}),
             url=self._url(domain, tls=tls),
             state=state,
             problem=problem,
             servers=servers,
-            dns_records=tuple(list_dns_records(domain.host, servers)),
-            warning=self._warning(domain, certificate),
+            dns_records=tuple(list_dns_records(domain.host, servers, ingress.addresses if ingress else ())),
+            warning=warning,
             **(certificate.model_dump(include={"issuer", "not_before", "not_after"}) if certificate else {}),
         )
 
@@ -119,6 +132,15 @@ class DomainViewBuilder:
                 f"From {certificate.renew_at:%Y-%m-%d}, its certificate comes from the internal CA of {self._node}. "
                 "Have clients trust that one too: `iarnet domains ca`."
             )
+        return ""
+
+    def _explain_cert_manager(self, ingress: IngressStatus, certificate: Certificate | None) -> str:
+        if not ingress.certificate_hint:
+            return ""
+        if certificate is None:
+            return f"cert-manager has not issued its certificate yet. {ingress.certificate_hint}"
+        if self._now > max(certificate.renew_at, certificate.not_after - _EXPIRY_WARNING):
+            return f"cert-manager has not renewed its certificate. {ingress.certificate_hint}"
         return ""
 
     def _url(self, domain: Domain, *, tls: bool) -> str:

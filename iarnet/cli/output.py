@@ -31,6 +31,7 @@ _STATUS_STYLES = {
         "cordoned",
         "warn",
         "waiting",
+        "pending",
         "suspect",
         "unverified",
     ),

@@ -40,6 +40,9 @@ _LabelValue = Annotated[str, _require_match(f"({_LABEL_VALUE})?", "must be a lab
 _Toleration = Annotated[str, _require_match(_TOLERATION.pattern, "must look like KEY[=VALUE][:NoSchedule]")]
 _Size = Annotated[str, _require_match(r"[1-9][0-9]{0,5}[MGT]i", "must be a size such as 20Gi")]
 _Image = Annotated[str, _require_match(r"[A-Za-z0-9][-\w.:/@]{0,511}", "must be an image such as busybox:stable")]
+_Issuer = Annotated[
+    str, _require_match(f"((Cluster)?Issuer/{_DNS_SUBDOMAIN})?", "must be ClusterIssuer/NAME or Issuer/NAME")
+]
 _Host = Annotated[str, _require_match(r"[A-Za-z0-9.-]*|[0-9a-fA-F:]+", "must be a host name or an IP address")]
 
 
@@ -88,6 +91,9 @@ class KubernetesOptions(Value):
     ingress_class: _OptionalName = Field(
         default="", description="IngressClass that serves domains; empty uses the cluster's default"
     )
+    cert_manager_issuer: _Issuer = Field(
+        default="", description="cert-manager's `ClusterIssuer/NAME` or `Issuer/NAME` for domains with `--acme`"
+    )
     task_files_image: _Image = Field(
         default="busybox:stable", description="BusyBox image that transfers the input and output files of tasks"
     )
@@ -102,6 +108,12 @@ class KubernetesOptions(Value):
     def _reject_unreachable_pull_secrets(self) -> Self:
         if self.pull_secrets and self.namespace_per_app:
             raise ValueError("pull_secrets cannot be used with namespace_per_app: a new namespace has no Secrets")
+        return self
+
+    @model_validator(mode="after")
+    def _reject_unreachable_issuer(self) -> Self:
+        if self.cert_manager_issuer.startswith("Issuer/") and self.namespace_per_app:
+            raise ValueError("cert_manager_issuer must be a ClusterIssuer: namespace_per_app creates new namespaces")
         return self
 
     @property

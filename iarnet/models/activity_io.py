@@ -201,12 +201,19 @@ class RestartResult(Value):
 
 
 class CertificateStatus(Value):
-    """Certificate state of a domain. `kind` is empty if the domain was deleted."""
+    """Certificate state of a domain. `kind` is empty if the domain was deleted.
+
+    Attributes:
+        is_delegated: A cluster's cert-manager obtains the certificate. None while the application runs nowhere.
+        from_acme: The stored certificate was obtained for the kind `acme`.
+    """
 
     app: str = ""
     kind: CertificateKind | Literal[""] = ""
     renew_at: Timestamp | None = None
     expires_at: Timestamp | None = None
+    is_delegated: bool | None = False
+    from_acme: bool = False
 
 
 class IssueCertificateInput(Value):

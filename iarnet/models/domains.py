@@ -69,7 +69,8 @@ class Certificate(Value):
     `key` names the secret that holds the private key: `tls/{host}/{first 16 hex digits of the leaf's SHA-256}`. Each
     certificate has its own key name, so that both are replaced atomically.
 
-    After an adoption, `inherited_from` is the ID of the node that obtained it.
+    After an adoption, `inherited_from` is the ID of the node that obtained it. `from_acme` means that it was obtained
+    for the certificate kind `acme`, by this node or by a cluster's cert-manager.
     """
 
     host: DomainName
@@ -79,6 +80,7 @@ class Certificate(Value):
     not_after: Timestamp
     issuer: str
     inherited_from: str = ""
+    from_acme: bool = False
 
     @property
     def renew_at(self) -> datetime:
@@ -118,11 +120,27 @@ class DomainServer(Value):
     problem: str = ""
 
 
+class IngressStatus(Value):
+    """The state of a domain on a cluster's ingress controller, which has accepted it if it has `addresses`.
+
+    Attributes:
+        addresses: The IP addresses or host names that the controller has published.
+        problem: Why no controller will accept it, with the next step.
+        reason: Why it is not accepted yet, if a controller still may.
+        certificate_hint: The next step if cert-manager does not deliver its certificate.
+    """
+
+    addresses: tuple[str, ...] = ()
+    problem: str = ""
+    reason: str = ""
+    certificate_hint: str = ""
+
+
 class DnsRecord(Value):
-    """A DNS record that leads to a gateway."""
+    """A DNS record that leads to a gateway or an ingress controller."""
 
     name: str = Field(examples=["shop.example.org"])
-    type: Literal["A", "AAAA"]
+    type: Literal["A", "AAAA", "CNAME"]
     value: str = Field(examples=["192.0.2.10"])
 
 

@@ -59,9 +59,11 @@ class CertificateWatchState(Value):
         kind: How the current certificate was obtained; empty before the first one.
         failures: Failed attempts since then.
         retry_at: Earliest time of the next attempt.
+        is_delegated: A cluster's cert-manager obtains the certificate, or did when the application last ran.
     """
 
     host: DomainName
     kind: CertificateKind | Literal[""] = ""
     failures: int = 0
     retry_at: Timestamp | None = None
+    is_delegated: bool = False

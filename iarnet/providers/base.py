@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import IO, Any, Protocol, runtime_checkable
 
 from iarnet.models.component import EnvVar, HealthCheck
+from iarnet.models.domains import Domain, IngressStatus
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.firewall import EgressPolicy
 from iarnet.models.image import BuildResult, PeerBuildRequest
@@ -503,6 +504,10 @@ class NativeServices(Protocol):
 
     async def get_public_host(self) -> str:
         """Return the host of published ports, "" if it is unknown, or `PENDING_PUBLIC_HOST` for load balancers."""
+        ...
+
+    async def describe_ingresses(self, domains: Sequence[Domain]) -> dict[str, IngressStatus]:
+        """Return the status of each domain that the platform has been given, by host. Raises `IarnetError`."""
         ...
 
 

@@ -7,9 +7,12 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from iarnet.errors import GatewayError, IarnetError
-from iarnet.models.domains import DnsRecord, Domain, DomainServer
+from iarnet.models.domains import DnsRecord, Domain, DomainServer, IngressStatus
 from iarnet.models.peer_traffic import MAX_DOMAINS
 from iarnet.models.provider import ProviderState
+from iarnet.models.traffic import is_served_natively
+from iarnet.providers.base import Providers
+from iarnet.providers.capabilities import require_native_services
 from iarnet.store.base import Store
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.peer import PeerGateway, may_serve
@@ -27,6 +30,7 @@ class DomainServerLookup:
         list_gateways: Returns the gateways that this node controls, by provider ID.
         local_id: The provider of this node's own machine.
         get_own_host: Returns the host at which other machines reach this one, or "".
+        providers: Has the clusters whose ingress controllers serve domains.
     """
 
     store: Store
@@ -34,12 +38,39 @@ class DomainServerLookup:
     local_id: str
     get_own_host: Callable[[], Awaitable[str]]
     http_port: int = 80
+    providers: Providers | None = None
 
     async def list_servers(self, app: str, domains: Sequence[Domain]) -> dict[str, list[DomainServer]]:
         """Return, by host, each gateway that takes part in the application. A cluster's Ingress is not among them."""
         states = await self._list_participants(app) if domains else []
         found = await asyncio.gather(*(self._describe(app, domains, state) for state in states))
         return {domain.host: [servers[n] for servers in found] for n, domain in enumerate(domains)}
+
+    async def describe_ingresses(self, app: str, domains: Sequence[Domain]) -> dict[str, IngressStatus]:
+        """Return a status for each domain, by host, if only a cluster can serve the application's domains."""
+        if not (app and domains and self.providers):
+            return {}
+        services, found = await self.store.traffic.list_services(app), {}
+        if is_served_natively(services):
+            id = services[0].provider_id
+            missing = IngressStatus(reason=f"It has no Ingress on {id} yet. Check `iarnet status {app}`.")
+            try:
+                async with asyncio.timeout(_QUERY_TIMEOUT_S):
+                    found = await require_native_services(self.providers.get(id)).describe_ingresses(domains)
+            except (IarnetError, TimeoutError):
+                missing = IngressStatus(reason=f"Its Ingress cannot be read. Run `iarnet providers test {id}`.")
+        elif not services and await self._has_only_clusters():
+            missing = IngressStatus(problem=f"It has no Ingress while {app} is not running. Start or deploy {app}.")
+        else:
+            return {}
+        return {domain.host: found.get(domain.host, missing) for domain in domains}
+
+    async def _has_only_clusters(self) -> bool:
+        """Return whether the node has a cluster, and no gateway of its own that answers for a stopped application."""
+        states = await self.store.providers.list_states()
+        return any(each.info.capabilities.native_services for each in states) and not await self._list_participants(
+            ""
+        )
 
     async def _list_participants(self, app: str) -> list[ProviderState]:
         traffic, ids = self.store.traffic, {self.local_id}
@@ -96,12 +127,27 @@ def explain_unserved(domain: Domain, state: ProviderState) -> str:
     return ""
 
 
-def list_dns_records(host: str, servers: Sequence[DomainServer]) -> list[DnsRecord]:
-    """Return a record for each address that serves a host. Names under `localhost` need none (RFC 6761, 6.3)."""
+def list_dns_records(host: str, servers: Sequence[DomainServer], ingress: Sequence[str] = ()) -> list[DnsRecord]:
+    """Return a record for each address that serves a host. Names under `localhost` need none (RFC 6761, 6.3).
+
+    `ingress` has the addresses of an ingress controller. A host name among them becomes the only record, because a
+    CNAME record excludes all others (RFC 1034, 3.6.2).
+    """
     if f".{host}".endswith(".localhost"):
         return []
-    addresses = dict.fromkeys(address for each in servers if not each.problem for address in each.addresses)
+    if names := [each for each in ingress if not _is_ip_address(each)]:
+        return [DnsRecord(name=host, type="CNAME", value=names[0])]
+    served = (address for each in servers if not each.problem for address in each.addresses)
+    addresses = dict.fromkeys((*ingress, *served))
     return [DnsRecord(name=host, type="AAAA" if ":" in each else "A", value=each) for each in addresses]
+
+
+def _is_ip_address(text: str) -> bool:
+    try:
+        ip_address(text)
+    except ValueError:
+        return False
+    return True
 
 
 async def _resolve(host: str) -> tuple[str, ...]:

@@ -21,6 +21,7 @@ from iarnet.errors import AuthorityRefused, GatewayUnavailable, NotFound, RateLi
 from iarnet.models.activity_io import CertificateStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.source import GitSource
+from iarnet.models.traffic import Service
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.certificates.base import IssuedCertificate, PublishChallenge
@@ -187,6 +188,36 @@ async def run_workers(harness: CertificateHarness) -> AsyncIterator[None]:
         ),
     ):
         yield
+
+
+async def test_acme_is_left_to_a_cluster_until_the_application_leaves_it(harness: CertificateHarness) -> None:
+    async def move(provider_id: str, *, is_native: bool) -> None:
+        place = {"provider_id": provider_id, "address": "10.0.0.1", "subnet": "10.0.0.0/24", "is_native": is_native}
+        service = Service.model_validate({"app": "shop", "component": "web", "port": 80} | place)
+        await harness.store.traffic.set_services("shop", provider_id, [service])
+
+    async def count_checks() -> int:
+        history = await harness.watch.fetch_history()
+        return sum(event.HasField("timer_started_event_attributes") for event in history.events)
+
+    await move("cluster", is_native=True)
+    await harness.add("acme", problem="an earlier failure")
+    await ensure_certificate_watch(harness.client, HOST)
+    assert await until(harness.timers) == [30]
+    await harness.wait_until_no_problem()
+
+    async def has_checked_again() -> bool:
+        return await count_checks() > 1
+
+    await harness.store.traffic.set_services("shop", "cluster", [])  # stopped
+    await harness.signal_changed()
+    await until(has_checked_again)
+    assert harness.acme.calls == 0
+
+    await move("docker", is_native=False)
+    await harness.signal_changed()
+    assert (await harness.certificate()).from_acme
+    assert harness.acme.calls == 1
 
 
 async def test_domain_has_certificate_until_removed(harness: CertificateHarness) -> None:

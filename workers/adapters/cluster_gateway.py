@@ -21,7 +21,8 @@ from iarnet.providers.kubernetes.pull_secrets import maintain_pull_secrets
 from iarnet.providers.kubernetes.traffic_manifests import Backend
 from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import Store
+from iarnet.store.base import Clock, Store
+from iarnet.traffic.certificates.cluster_issued import store_cluster_certificate
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.cluster import ClusterGateway
 from iarnet.traffic.gateway.envoy.process.local import find_envoy_binary
@@ -41,6 +42,7 @@ async def open_cluster_gateway(
     mesh: GatewayMesh | None,
     images: ImageSource,
     engines: Collection[DockerProvider],
+    clock: Clock,
 ) -> AsyncIterator[Gateway]:
     """Manage a cluster's Services, gateway pods and pull secrets during the block. They keep working afterward.
 
@@ -48,7 +50,10 @@ async def open_cluster_gateway(
     """
     assert isinstance(provider, KubernetesProvider)
     select_backends = partial(_select_backends, provider, store) if mesh else None
-    native = KubernetesGateway(provider.cluster, store, secrets, select_backends=select_backends)
+    store_certificate = partial(store_cluster_certificate, store, secrets, clock)
+    native = KubernetesGateway(
+        provider.cluster, store, secrets, select_backends=select_backends, store_certificate=store_certificate
+    )
     gateway: Gateway = native
     if mesh:
         pods = ClusterGatewayPods(provider.cluster, partial(_ensure_image, provider, settings, images, engines))

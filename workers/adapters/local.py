@@ -113,7 +113,7 @@ async def open_local_adapters(
         relays=relays,
         serves_domains=settings.gateway.enabled,
     )
-    remote_gateways = RemoteGateways(settings, store, secrets, gateways, mesh)
+    remote_gateways = RemoteGateways(settings, store, secrets, gateways, clock, mesh)
     stack.push_async_callback(remote_gateways.aclose)
     gateways.add(docker.local_id, await stack.enter_async_context(open_local_gateway(settings, store, secrets, mesh)))
     return LocalAdapters(

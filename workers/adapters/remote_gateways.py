@@ -14,7 +14,7 @@ from iarnet.providers.base import ImageSource, Provider
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import Store
+from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.lazy import LazyGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
@@ -52,9 +52,11 @@ class RemoteGateways:
         store: Store,
         secrets: SecretStore,
         gateways: NodeGateways,
+        clock: Clock,
         mesh: GatewayMesh | None = None,
     ) -> None:
         self._gateways = gateways
+        self._clock = clock
         self._mesh = mesh
         self._settings = settings
         self._store = store
@@ -116,7 +118,14 @@ class RemoteGateways:
         open_gateway, stack = await asyncio.to_thread(_import_cluster_gateway), AsyncExitStack()
         gateway = await stack.enter_async_context(
             open_gateway(
-                provider, self._settings, self._store, self._secrets, self._mesh, images, self._engines.values()
+                provider,
+                self._settings,
+                self._store,
+                self._secrets,
+                self._mesh,
+                images,
+                self._engines.values(),
+                self._clock,
             )
         )
         self._clusters[provider.info.id] = stack

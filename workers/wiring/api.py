@@ -24,12 +24,13 @@ from workers.temporal.database import check_database
 def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) -> ApiContext:
     """Return the dependencies of the routes. The network must have started, if this process runs one."""
     settings, supervisor, network = node.settings, node.supervisor, node.network.service
+    providers = ApiProviders(node.providers, supervisor.local_cluster)
     return ApiContext(
         store=node.store,
         audit=node.audit,
         rate_limiter=node.rate_limiter,
         temporal=node.client,
-        providers=ApiProviders(node.providers, supervisor.local_cluster),
+        providers=providers,
         secrets=node.secrets,
         registries=create_registry_client(settings, node.secrets),
         token=node.token,
@@ -62,6 +63,7 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
             get_local_provider_id(settings),
             partial(_get_own_host, network),
             settings.gateway.http_port,
+            providers,
         ),
         service_registry=service_registry,
         http_port=settings.gateway.http_port,

@@ -95,7 +95,7 @@ def add_domain(
     for text, style in ((found["problem"], "red"), (found["warning"], "yellow"), (trust, "yellow")):
         if text:
             session.output.print_note(text, style=style)
-    if found["problem"]:
+    if found["problem"] or (found["state"] == "pending" and not detach):
         raise typer.Exit(EXIT_FAILED)
 
 
@@ -135,9 +135,9 @@ def _read_pem(session: CliSession, path: Path | None, option: str) -> str | None
 
 
 def wait_for_certificate(client: ApiClient, domain: schemas.DomainView) -> schemas.DomainView:
-    """Poll until the domain's certificate is issued or has failed, for at most a minute."""
+    """Poll until the domain is served or has a problem, for at most a minute."""
     deadline = time.monotonic() + _CERTIFICATE_TIMEOUT_S
-    while domain["state"] == "waiting" and time.monotonic() < deadline:
+    while domain["state"] in ("waiting", "pending") and not domain["problem"] and time.monotonic() < deadline:
         time.sleep(_POLL_INTERVAL_S)
         listed = client.get("communication", "domains", app=domain["app"] or None)["domains"]
         found = [d for d in listed if d["host"] == domain["host"]]
@@ -151,12 +151,16 @@ def wait_for_certificate(client: ApiClient, domain: schemas.DomainView) -> schem
 
 def _print_dns_records(session: CliSession, domains: list[schemas.DomainView], write: Callable[[str], None]) -> None:
     """Print the records in the format of a zone file (RFC 1035, 5.1), and why a node has none."""
-    if records := [f"  {r['name']}. IN {r['type']} {r['value']}" for d in domains for r in d["dns_records"]]:
+    if records := [_format_record(record) for domain in domains for record in domain["dns_records"]]:
         write("\n".join(["DNS records to create:", *records]))
     for domain in domains:
         for server in (each for each in domain["servers"] if each["problem"] not in domain["problem"]):
             note = f"{domain['host']} is not served on {server['node']}: {server['problem']}"
             session.output.print_note(note, style="yellow")
+
+
+def _format_record(record: schemas.DnsRecord) -> str:
+    return f"  {record['name']}. IN {record['type']} {record['value']}{'.' if record['type'] == 'CNAME' else ''}"
 
 
 def _row(domain: schemas.DomainView) -> tuple[object, ...]:

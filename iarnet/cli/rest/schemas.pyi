@@ -1162,7 +1162,7 @@ class DeviceStatus(TypedDict):
 @final
 class DnsRecord(TypedDict):
     name: str
-    type: Literal['A', 'AAAA']
+    type: Literal['A', 'AAAA', 'CNAME']
     value: str
 
 
@@ -1196,7 +1196,7 @@ class DomainView(TypedDict):
     certificate: Literal['internal', 'uploaded', 'acme', 'none']
     allow_http: bool
     redirect_to: str | None
-    state: Literal['ready', 'waiting', 'failed']
+    state: Literal['ready', 'waiting', 'pending', 'failed']
     is_default: NotRequired[bool]
     problem: NotRequired[str]
     warning: NotRequired[str]

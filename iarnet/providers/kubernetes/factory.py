@@ -79,7 +79,8 @@ class KubernetesProviderFactory:
             credentials = self._select_credentials(registration, Path(directory.name))
             location = await credentials.locate()
             named = options.namespace or location.namespace
-            is_open = not (named or options.pull_secrets or "namespace_per_app" in config)
+            needs_namespace = options.pull_secrets or options.cert_manager_issuer.startswith("Issuer/")
+            is_open = not (named or needs_namespace or "namespace_per_app" in config)
             per_app = await _can_use_own_namespaces(registration.id, credentials) if is_open else None
         finally:
             await asyncio.to_thread(directory.cleanup)

@@ -1,6 +1,7 @@
 """The gateway of a cluster, which has no proxy: Services and Ingresses carry the traffic (decision 0121)."""
 
 import asyncio
+from base64 import b64decode
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -11,6 +12,7 @@ from iarnet.errors import (
     GatewayError,
     GatewayRefused,
     IarnetError,
+    InvalidCertificate,
     NotFound,
     translate_gateway_errors,
 )
@@ -38,7 +40,12 @@ from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_network import get_load_balancer_host
 from iarnet.providers.kubernetes.services import find_node_address
 from iarnet.providers.kubernetes.traffic_admission import admit_pods, wait_until_routed
-from iarnet.providers.kubernetes.traffic_manifests import Backend, TrafficManifests, find_domain_service
+from iarnet.providers.kubernetes.traffic_manifests import (
+    Backend,
+    TrafficManifests,
+    find_domain_service,
+    name_tls_secret,
+)
 from iarnet.providers.kubernetes.traffic_objects import TrafficObjects, watch_traffic_objects
 from iarnet.runtime.controllers import Controller, run_controllers
 from iarnet.store.base import Store
@@ -52,6 +59,9 @@ _RECHECK_INTERVAL_S = 60.0
 SelectBackends = Callable[[str], Awaitable[Mapping[str, Backend]]]
 """Returns the components of an application whose traffic goes to other pods than their own, by name."""
 
+StoreCertificate = Callable[[str, str, str], Awaitable[None]]
+"""Stores a host's PEM chain and key. Raises `InvalidCertificate`."""
+
 log = structlog.get_logger(__name__)
 
 
@@ -62,6 +72,7 @@ class KubernetesGateway:
 
     Args:
         select_backends: If set, it is asked whenever an application is applied.
+        store_certificate: Receives the certificates that cert-manager writes.
     """
 
     def __init__(
@@ -72,8 +83,10 @@ class KubernetesGateway:
         *,
         load_balancer_timeout_s: float = LOAD_BALANCER_TIMEOUT_S,
         select_backends: SelectBackends | None = None,
+        store_certificate: StoreCertificate | None = None,
     ) -> None:
         self.select_backends = select_backends
+        self._store_certificate = store_certificate
         self._cluster = cluster
         self._store = store
         self._bound_servers = BoundServers(store)
@@ -294,6 +307,7 @@ class KubernetesGateway:
         domains = await self._list_domains(app, services)
         refusals = {d.host: refusal for d, s in domains.items() if (refusal := self._check_domain(d, s))}
         routed = {d: s for d, s in domains.items() if d.host not in refusals}
+        unusable = {d.host: problem for d in routed if (problem := await self._import_certificate(d, objects))}
         ingresses: dict[str, list[Object]] = {}
         for domain, service in routed.items():
             with self._collect_refusal(domain.host, refusals):
@@ -318,7 +332,9 @@ class KubernetesGateway:
             with self._collect_refusal(host, refusals):
                 await objects.apply(pair)
         waiting = {host: "" for host, pair in ingresses.items() if not pair}
-        self._domain_errors[app] = waiting | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
+        self._domain_errors[app] = (
+            waiting | unusable | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
+        )
         return refusals
 
     async def _build_default_egress(self, app: str) -> list[Object]:
@@ -357,18 +373,38 @@ class KubernetesGateway:
             problem, hint = "restrict sources", "Remove the firewall rule, or use the published port."
         elif domain.redirect_to:
             problem, hint = "redirect to another domain", "Add the domain without a redirect."
-        elif domain.certificate == "acme":
-            problem, hint = "answer this node's ACME challenges", "Upload a certificate, or use the kind `internal`."
+        elif domain.certificate == "acme" and not self._cluster.options.cert_manager_issuer:
+            problem = "answer this node's ACME challenges"
+            hint = "Set the provider's `cert_manager_issuer`, upload a certificate, or use the kind `internal`."
         else:
             return None
         message = f"{domain.host} is served by an Ingress on {self._provider_id}, which cannot {problem}."
         return GatewayRefused(message, where=domain.host, hint=hint)
 
+    async def _import_certificate(self, domain: Domain, objects: TrafficObjects) -> str:
+        """Store the certificate that cert-manager has written for a domain. Return why it is unusable, or ""."""
+        if domain.certificate != "acme" or self._store_certificate is None:
+            return ""
+        secret = objects.get(kinds.SECRET, domain.app, name_tls_secret(self._cluster.names, domain)) or {}
+        data = secret.get("data") or {}
+        chain, key = (b64decode(data.get(name) or "").decode(errors="replace") for name in ("tls.crt", "tls.key"))
+        stored = await self._store.domains.get_certificate(domain.host)
+        if not chain or (stored and stored.from_acme and stored.chain == chain):
+            return ""
+        try:
+            await self._store_certificate(domain.host, chain, key)
+        except InvalidCertificate as error:
+            return f"Its TLS Secret is unusable. {error.message} Check `{format_describe_command(secret)}`."
+        return ""
+
     async def _build_domain(self, builder: TrafficManifests, domain: Domain, service: Service) -> list[Object]:
         """Return a domain's manifests, or none while its certificate is being issued."""
         if domain.certificate == "none":
             return [builder.build_ingress(domain, service)]
-        if (certificate := await self._store.domains.get_certificate(domain.host)) is None:
+        certificate = await self._store.domains.get_certificate(domain.host)
+        if domain.certificate == "acme" and not (certificate and certificate.from_acme):
+            return [builder.build_tls_secret(domain, "", ""), builder.build_ingress(domain, service)]
+        if certificate is None:
             return []
         secret = builder.build_tls_secret(domain, certificate.chain, await self._secrets.get(certificate.key))
         return [secret, builder.build_ingress(domain, service)]

@@ -34,6 +34,9 @@ ADMITTED_LABEL = "iarnet.admitted"
 NAME_ANNOTATION = "iarnet.name"
 """The name of the instance, or the key of the volume, that an object belongs to."""
 
+SEED_ANNOTATION = "iarnet.seed"
+"""Marks an object that IARNet creates and deletes, but whose content another controller maintains."""
+
 CREDENTIAL_ANNOTATION = "iarnet.credential-project"
 """On a pull secret, the project whose credential it holds, unless that is the default project."""
 

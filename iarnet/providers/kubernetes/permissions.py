@@ -57,6 +57,7 @@ RULES = (
     Rule("metrics.k8s.io", "pods", ("list",), feature="resource usage"),
     Rule("", "nodes", _READ, is_cluster_wide=True, feature="the capacity of cluster nodes"),
     Rule("", "pods", ("list", "watch"), is_cluster_wide=True, feature="the requests of other workloads"),
+    Rule("networking.k8s.io", "ingressclasses", ("list",), is_cluster_wide=True, feature="why a domain is pending"),
 )
 """The rules for applications that share one namespace."""
 

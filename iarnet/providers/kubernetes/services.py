@@ -1,11 +1,15 @@
 """Queries about a cluster's Services for planning: free node ports, the public host, and names in cluster DNS."""
 
+from collections.abc import Sequence
+
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderRefused
+from iarnet.models.domains import Domain, IngressStatus
 from iarnet.models.traffic import PENDING_PUBLIC_HOST
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.api_errors import PermissionMissing
 from iarnet.providers.kubernetes.cluster import Cluster, get_condition
+from iarnet.providers.kubernetes.ingress_status import describe_ingresses
 
 NODE_PORT_RANGE = (30000, 32767)
 """The default of the API server's `--service-node-port-range`."""
@@ -29,6 +33,10 @@ class NativeServicesMixin:
         if self.cluster.options.service_type == "LoadBalancer":
             return PENDING_PUBLIC_HOST
         return await find_node_address(self.cluster)
+
+    async def describe_ingresses(self, domains: Sequence[Domain]) -> dict[str, IngressStatus]:
+        """Return the status of each domain that has an Ingress, by host."""
+        return await describe_ingresses(self.cluster, domains)
 
     async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
         """Return whether a node port is free. A load balancer has all ports to itself.

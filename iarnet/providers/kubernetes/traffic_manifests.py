@@ -17,6 +17,7 @@ from iarnet.providers.kubernetes.names import (
     ADDRESS_INDEX_LABEL,
     ADMITTED_LABEL,
     GATEWAY_LABEL,
+    SEED_ANNOTATION,
     TRAFFIC_LABEL,
     KubernetesNames,
     build_port_name,
@@ -196,29 +197,33 @@ class TrafficManifests:
         ]
 
     def build_ingress(self, domain: Domain, service: Service) -> Object:
-        """Build the Ingress of a domain. Its TLS Secret has the same name."""
-        name = self._name_domain(domain)
+        """Build the Ingress of a domain."""
+        name, secret = name_ingress(self._names, domain), name_tls_secret(self._names, domain)
         target = {"name": self._names.service(self._app, service.component), "port": {"number": service.port}}
         path = {"path": "/", "pathType": "Prefix", "backend": {"service": target}}
         spec: Object = {"rules": [{"host": domain.host, "http": {"paths": [path]}}]}
         spec |= {"ingressClassName": self._options.ingress_class} if self._options.ingress_class else {}
         has_tls = domain.certificate != "none"
-        spec |= {"tls": [{"hosts": [domain.host], "secretName": name}]} if has_tls else {}
+        spec |= {"tls": [{"hosts": [domain.host], "secretName": secret}]} if has_tls else {}
         ingress = self._build(kinds.INGRESS, name, domain.component, spec=spec)
         ingress["metadata"]["annotations"] = _build_ingress_annotations(
             https_only=has_tls and not domain.allow_http, is_grpc=service.protocol == "grpc"
         )
+        if domain.certificate == "acme":
+            ingress["metadata"]["annotations"] |= _build_issuer_annotations(self._options.cert_manager_issuer)
         return ingress
 
     def build_tls_secret(self, domain: Domain, chain: str, key: str) -> Object:
-        """Build the Secret with a domain's certificate chain and private key, both in PEM."""
-        data = {"tls.crt": b64encode(chain.encode()).decode(), "tls.key": b64encode(key.encode()).decode()}
-        return self._build(
-            kinds.SECRET, self._name_domain(domain), domain.component, type="kubernetes.io/tls", data=data
-        )
+        """Build the Secret with a domain's certificate chain and private key, both in PEM.
 
-    def _name_domain(self, domain: Domain) -> str:
-        return self._names.app_object(self._app, "domain", domain.host)
+        That of an ACME domain is only a seed, which may be empty: cert-manager replaces its content.
+        """
+        data = {"tls.crt": b64encode(chain.encode()).decode(), "tls.key": b64encode(key.encode()).decode()}
+        name = name_tls_secret(self._names, domain)
+        secret = self._build(kinds.SECRET, name, domain.component, type="kubernetes.io/tls", data=data)
+        if domain.certificate == "acme":
+            secret["metadata"]["annotations"] = {SEED_ANNOTATION: "true"}
+        return secret
 
     def _build_public_port(self, service: Service, backend: Backend | None) -> Object:
         field = "nodePort" if self._options.service_type == "NodePort" else "port"
@@ -246,6 +251,16 @@ class TrafficManifests:
         labels = self._names.labels(self._app, component) | {TRAFFIC_LABEL: self._provider_id}
         metadata = {"name": name, "namespace": self._names.namespace(self._app), "labels": labels}
         return {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata, **body}
+
+
+def name_ingress(names: KubernetesNames, domain: Domain) -> str:
+    """Return the name of a domain's Ingress."""
+    return names.app_object(domain.app, "domain", domain.host)
+
+
+def name_tls_secret(names: KubernetesNames, domain: Domain) -> str:
+    """Return the name of a domain's TLS Secret. cert-manager gets its own, or it would keep an older certificate."""
+    return names.app_object(domain.app, "acme" if domain.certificate == "acme" else "domain", domain.host)
 
 
 def build_source_rule(sources: Sequence[str], ports: Sequence[Object]) -> Object:
@@ -305,6 +320,16 @@ def _build_port(service: Service, backend: Backend | None) -> Object:
     port = {"name": name, "port": service.port, "protocol": service.transport.upper()}
     port["targetPort"] = backend.target_ports[service.name] if backend else name
     return port | ({"appProtocol": _APP_PROTOCOLS[service.protocol]} if service.protocol in _APP_PROTOCOLS else {})
+
+
+def _build_issuer_annotations(issuer: str) -> dict[str, str]:
+    """Return the annotations for `KIND/NAME`. See https://cert-manager.io/docs/usage/ingress/."""
+    kind, _, name = issuer.partition("/")
+    return {
+        "cert-manager.io/cluster-issuer" if kind == "ClusterIssuer" else "cert-manager.io/issuer": name,
+        # A seeded key may be of another type than cert-manager's default.
+        "cert-manager.io/private-key-rotation-policy": "Always",
+    }
 
 
 def _build_ingress_annotations(*, https_only: bool, is_grpc: bool) -> dict[str, str]:

@@ -10,7 +10,7 @@ from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cache import Watch
 from iarnet.providers.kubernetes.cluster import Cluster, is_terminating
 from iarnet.providers.kubernetes.kinds import Kind, Object
-from iarnet.providers.kubernetes.names import APP_LABEL, TRAFFIC_LABEL
+from iarnet.providers.kubernetes.names import APP_LABEL, SEED_ANNOTATION, TRAFFIC_LABEL
 
 _KINDS = (kinds.SERVICE, kinds.NETWORK_POLICY, kinds.POD_DISRUPTION_BUDGET, kinds.INGRESS, kinds.SECRET)
 _HASH_ANNOTATION = "iarnet.manifest-hash"
@@ -71,6 +71,10 @@ class TrafficObjects:
 
         # A finalizer keeps a Service until its load balancer is gone.
         await watch.wait_for(lambda: not ((found := find()) and is_terminating(found)), timeout_s=_DELETION_TIMEOUT_S)
+        if SEED_ANNOTATION in metadata.get("annotations", {}):
+            if not find():
+                await self._cluster.create_owned(manifest)
+            return
         manifest = _add_hash(manifest)
         if (existing := find()) and _contains(existing, manifest):
             return

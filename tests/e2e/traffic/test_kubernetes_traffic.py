@@ -96,10 +96,11 @@ def test_applications_with_the_same_component_names_stay_apart(site: Site, tmp_p
     assert node.address("north") == address
     until(lambda: fetch(address) == "web", "the address answers again")
 
-    node.ok("domains", "create", "-a", "north", "north.localhost", "web")
+    node.ok("domains", "create", "-a", "north", "north.localhost", "web", "--detach")
+    until(lambda: "Ingress" in site.list_objects("north"), "the certificate is issued")
     assert {"Ingress", "Secret"} <= {*site.list_objects("north")}
     domain = node.api("GET", "/api/v1/communication/domains").json()["domains"][0]
-    assert (domain["state"], domain["url"]) == ("ready", "https://north.localhost")
+    assert (domain["state"], domain["url"]) == ("pending", "https://north.localhost")
     assert "do not support routes" in node.cli("domains", "routes", "create", "-a", "north", "web", "--to", "api").err
     assert "no traffic statistics" in node.ok("domains", "routes", "ls", "north").err
 

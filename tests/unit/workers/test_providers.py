@@ -31,6 +31,7 @@ from workers.adapters.kubernetes import NodeClusters
 from workers.adapters.local_cluster import ApiProviders, LocalCluster
 from workers.adapters.providers import ProviderSupervisor
 from workers.adapters.remote_gateways import DEFAULT_GATEWAY_IMAGE, RemoteGateways
+from workers.node import utc_now
 from workflows.runtime.search_attributes import NODE_SEARCH_ATTRIBUTE
 
 UNREACHABLE_REGISTRATION = ProviderRegistration(
@@ -71,7 +72,7 @@ class SupervisorHarness:
         self.watched: list[str] = []
         self.monitors = ProviderMonitorRegistry(self._monitor)
         self.gateways = NodeGateways(store.traffic)
-        self.remotes = RemoteGateways(Settings(data_dir=directory), store, secrets, self.gateways)
+        self.remotes = RemoteGateways(Settings(data_dir=directory), store, secrets, self.gateways, utc_now)
         self.providers = ProviderRegistry(
             node="here", owner="here", secrets=secrets, docker=DockerOptions(gateway_image=DEFAULT_GATEWAY_IMAGE)
         )

@@ -12367,7 +12367,7 @@ export interface components {
         };
         /**
          * DnsRecord
-         * @description A DNS record that leads to a gateway.
+         * @description A DNS record that leads to a gateway or an ingress controller.
          */
         DnsRecord: {
             /**
@@ -12379,7 +12379,7 @@ export interface components {
              * Type
              * @enum {string}
              */
-            type: "A" | "AAAA";
+            type: "A" | "AAAA" | "CNAME";
             /**
              * Value
              * @example 192.0.2.10
@@ -12463,10 +12463,11 @@ export interface components {
          * DomainView
          * @description Status of a domain.
          *
-         *     `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
-         *     reports an upcoming failure, such as an expiring certificate. The node manages a domain that `is_default`, and
-         *     the console's, which has no `app`. `servers` are the gateways that take part in its application, and
-         *     `dns_records` lead to those that serve it.
+         *     `state` is `ready` (served at `url`), `waiting` (for its certificate), `pending` (for a cluster's ingress
+         *     controller or cert-manager) or `failed`. `problem` says why it will not be served as it is. `warning` says why it
+         *     is not served yet, or reports an upcoming failure, such as an expiring certificate. The node manages a domain
+         *     that `is_default`, and the console's, which has no `app`. `servers` are the gateways that take part in its
+         *     application, and `dns_records` lead to those that serve it, or to the ingress controller.
          */
         DomainView: {
             /**
@@ -12504,7 +12505,7 @@ export interface components {
              * State
              * @enum {string}
              */
-            state: "ready" | "waiting" | "failed";
+            state: "ready" | "waiting" | "pending" | "failed";
             /**
              * Is Default
              * @default false

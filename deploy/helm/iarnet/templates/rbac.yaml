@@ -24,6 +24,7 @@
 {{- define "iarnet.capacityRules" -}}
 - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
 - {apiGroups: [""], resources: [pods], verbs: [list, watch]}
+- {apiGroups: ["networking.k8s.io"], resources: [ingressclasses], verbs: [list]}
 {{- end -}}
 apiVersion: v1
 kind: ServiceAccount

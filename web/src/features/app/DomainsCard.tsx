@@ -23,7 +23,7 @@ import { DomainDialog } from "./DomainDialog";
 import { useT } from "./locales";
 import { refreshApp, useApp } from "./queries";
 
-const STATE_TONES = { ready: "success", waiting: "info", failed: "danger" } as const;
+const STATE_TONES = { ready: "success", waiting: "info", pending: "warning", failed: "danger" } as const;
 
 /** List, add and remove an application's domains. */
 export function DomainsCard() {
@@ -32,8 +32,11 @@ export function DomainsCard() {
   const query = useQuery({
     queryKey: ["app", app.name, "domains"],
     queryFn: () => unwrap(api.GET("/api/v1/communication/domains", { params: { query: { app: app.name } } })),
-    // No live update announces that the gateway has loaded a certificate.
-    refetchInterval: ({ state }) => (state.data?.domains.some((domain) => domain.state === "waiting") ? 1000 : false),
+    // No live update announces that the gateway has loaded a certificate, or that a cluster has accepted a domain.
+    refetchInterval: ({ state }) => {
+      const states = state.data?.domains.map((domain) => domain.state) ?? [];
+      return states.includes("waiting") ? 1000 : states.includes("pending") && 3000;
+    },
   });
   const [adding, setAdding] = useState(false);
   const [removing, setRemoving] = useState<string>();

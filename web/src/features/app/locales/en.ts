@@ -255,6 +255,7 @@ export const en = {
     state: {
       ready: "Ready",
       waiting: "Waiting for certificate",
+      pending: "Waiting for the cluster",
       failed: "Failed",
     },
   },

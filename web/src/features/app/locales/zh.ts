@@ -255,6 +255,7 @@ export const zh: Translation<typeof en> = {
     state: {
       ready: "就绪",
       waiting: "等待证书",
+      pending: "等待集群",
       failed: "失败",
     },
   },
