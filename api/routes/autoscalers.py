@@ -102,7 +102,7 @@ async def _check_scalable(store: Store, app: str, name: str, policy: ScalingPoli
     check_component_exists(revision, name)
     if component := revision.get_component(name):
         require_scalable(app, component, policy)
-    require_counted_requests(app, name, policy, await store.traffic.list_services(app))
+    await require_counted_requests(store, app, name, policy)
 
 
 def _describe(autoscaler: Autoscaler) -> AutoscalerView:

@@ -62,9 +62,10 @@ async def list_endpoints(context: ContextDep, apps: ListedAppsDep, app: AppFilte
     traffic = context.store.traffic
     loads, problem = await _fetch_loads(context.gateway)
     services = [each for each in await traffic.list_services(app) if is_visible(each.app, apps)]
-    if clusters := sorted({service.provider_id for service in services if service.is_native}):
-        problem = problem or f"The Kubernetes Services on {', '.join(clusters)} do not report load or health."
     endpoints = [each for each in await traffic.list_endpoints(app) if is_visible(each.app, apps)]
+    unmeasured = {each.provider_id for each in endpoints if each.instance not in loads}
+    if clusters := sorted(unmeasured & {service.provider_id for service in services if service.is_native}):
+        problem = problem or f"The Kubernetes Services on {', '.join(clusters)} do not report load or health."
     found = build_endpoint_views(endpoints, services, loads)
     return EndpointList(endpoints=found, problem=problem)
 

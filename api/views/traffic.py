@@ -22,7 +22,7 @@ from iarnet.models.traffic import (
 )
 from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 
-_NATIVE_NOTE = "served by a Kubernetes Service, which has no traffic statistics"
+_NATIVE_NOTE = "served by a Kubernetes Service, which has no traffic statistics unless it leads to a gateway pod"
 EXTERNAL_ENDPOINT_PREFIX = "external-"
 
 

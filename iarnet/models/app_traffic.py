@@ -59,6 +59,15 @@ class AppTraffic(Value):
         others = (e for e in self.endpoints if e.instance != endpoint.instance)
         return self.model_copy(update={"endpoints": tuple(sorted([endpoint, *others], key=lambda e: e.instance))})
 
+    def before_drain(self, before: "AppTraffic") -> Self:
+        """Return a copy in which the endpoints that start to drain still have the state that they had `before`."""
+        previous = {endpoint.instance: endpoint for endpoint in before.all_endpoints}
+
+        def restore(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
+            return tuple(previous.get(e.instance, e) if e.state in ("draining", "held") else e for e in endpoints)
+
+        return self.model_copy(update={"endpoints": restore(self.endpoints), "imported": restore(self.imported)})
+
 
 class BorrowedTraffic(Value):
     """The validated configuration of another node's app on one of this node's gateways.

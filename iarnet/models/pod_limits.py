@@ -65,9 +65,6 @@ def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
         ("sets the tmpfs option {}", "remove the option"): [
             each for each in tmpfs if each not in _TMPFS_DEFAULTS and not TMPFS_SIZE.fullmatch(each)
         ],
-        ("sets {}, a feature of the gateway's proxy", "remove the setting"): [
-            name for name in ("limits", "ejection", "session_affinity") if getattr(workload, name, None)
-        ],
     }
     for (request, advice), values in unsupported.items():
         if values:

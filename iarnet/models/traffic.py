@@ -70,7 +70,7 @@ class Service(ServedPort):
     """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet` and `bridge`.
 
     `public_host` is where `host_port` is reached, if not on the provider's host: a cluster node or a load balancer.
-    With `is_native`, the platform carries the traffic itself: there is no proxy, and there are no statistics.
+    With `is_native`, the platform carries the traffic itself, and there are statistics only through a gateway pod.
     `allowed_sources`, unless empty, are the only clients of its host port and domains. They are not stored with the
     service, but derived from the firewall rules whenever a gateway reads it.
     """

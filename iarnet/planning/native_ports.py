@@ -7,20 +7,22 @@ from itertools import count
 from iarnet.errors import ProviderRefused
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, Port
+from iarnet.models.gateway_pod import GATEWAY_POD_HINT
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.traffic import Route, ServedPort
 from iarnet.planning.desired_state import port_ledger_key, published_ports
 
 
-def reject_routes(app: str, provider_id: str, routes: Sequence[Route]) -> None:
-    """Raise `ProviderRefused` if the application has routes, which need a proxy."""
-    for route in routes:
-        raise ProviderRefused(
-            f"{app} has the route {route.id}, and the Services of {provider_id} do not support routes.",
-            where=route.id,
-            hint=f"Remove it with `iarnet domains routes rm {route.id}`, or deploy to a Docker provider.",
-        )
+def reject_proxy_features(provider_id: str, components: Iterable[Component], routes: Sequence[Route]) -> None:
+    """Raise `ProviderRefused` for the first feature that needs a proxy, on a cluster that cannot run gateway pods."""
+    features = [(f"The route {route.id}", route.id) for route in routes]
+    for component in components:
+        keys = [key for key in ("limits", "ejection", "session_affinity") if getattr(component, key)]
+        features += [(f"The setting {component.name}.{key}", f"{component.name}.{key}") for key in keys]
+    for feature, where in features:
+        message = f"{feature} needs a proxy, and {provider_id} cannot run a gateway pod."
+        raise ProviderRefused(message, where=where, hint=GATEWAY_POD_HINT)
 
 
 def adapt_published_ports(
@@ -106,6 +108,10 @@ def assign_native_ports(
                 protocol=port.protocol,
                 host_port=host_ports.get(port_ledger_key(component.name, port.port, port.transport)),
                 address_index=index,
+                limits=component.limits,
+                ejection=component.ejection,
+                session_affinity=component.session_affinity,
+                keep_alive=component.keep_alive,
             )
             for port in component.ports
         ]

@@ -11,6 +11,7 @@ from iarnet.store.database import Database
 from iarnet.store.events import insert_events
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import autoscalers
+from iarnet.store.traffic import increment_traffic_version
 
 _AUTOSCALERS = select(autoscalers).order_by(autoscalers.c.app, autoscalers.c.component)
 _UPDATE_UNCHANGED = update(autoscalers).where(
@@ -28,6 +29,7 @@ class SqlAutoscalerRepository:
         """Read and replace the row in one serializable transaction."""
 
         def work(connection: Connection) -> Autoscaler:
+            increment_traffic_version(connection)  # in a cluster, only gateway pods count requests
             read_app(connection, app)
             old = select_rows(connection, _AUTOSCALERS, app=app, component=component).one_or_none()
             state = AutoscalerState(attempt=old.state.attempt if old else None)
@@ -59,5 +61,10 @@ class SqlAutoscalerRepository:
 
     async def delete(self, app: str, component: str) -> None:
         """Delete one row."""
-        if not await self._database.write(lambda c: delete_rows(c, autoscalers, app=app, component=component)):
-            raise build_unknown_autoscaler_error(app, component)
+
+        def work(connection: Connection) -> None:
+            increment_traffic_version(connection)
+            if not delete_rows(connection, autoscalers, app=app, component=component):
+                raise build_unknown_autoscaler_error(app, component)
+
+        await self._database.write(work)

@@ -6,6 +6,9 @@ from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+import structlog
 
 from iarnet.config.settings import Settings
 from iarnet.errors import PrerequisiteMissing
@@ -32,6 +35,8 @@ from workers.adapters.kubernetes import detect_envoy_architecture
 if TYPE_CHECKING:
     from iarnet.traffic.gateway.tunnels.pods import PodTunnels
 
+log = structlog.get_logger()
+
 
 @asynccontextmanager
 async def open_cluster_gateway(
@@ -49,12 +54,18 @@ async def open_cluster_gateway(
     `engines` are the node's current Docker providers, one of which builds the pods' image for `images` to push.
     """
     assert isinstance(provider, KubernetesProvider)
-    select_backends = partial(_select_backends, provider, store) if mesh else None
-    store_certificate = partial(store_cluster_certificate, store, secrets, clock)
+    if (traces_requests := bool(settings.telemetry.request_sample_rate)) and _is_collector_local(settings):
+        log.warning("requests not traced: pods cannot reach a local telemetry.endpoint", provider=provider.info.id)
+        traces_requests = False
     native = KubernetesGateway(
-        provider.cluster, store, secrets, select_backends=select_backends, store_certificate=store_certificate
+        provider.cluster,
+        store,
+        secrets,
+        has_proxy=lambda: mesh is not None and provider.info.capabilities.has_proxy,
+        traces_requests=traces_requests,
+        store_certificate=partial(store_cluster_certificate, store, secrets, clock),
     )
-    gateway: Gateway = native
+    gateway: KubernetesGateway | ClusterGateway = native
     if mesh:
         pods = ClusterGatewayPods(provider.cluster, partial(_ensure_image, provider, settings, images, engines))
         load_tunnels = partial(asyncio.to_thread, _create_tunnels, provider.info.id, pods, settings, mesh)
@@ -67,6 +78,7 @@ async def open_cluster_gateway(
             find_pod_problem=pods.find_problem,
             load_tunnels=load_tunnels,
         )
+        native.select_backends = partial(_select_backends, provider, native, gateway, pods)
     restoring = asyncio.create_task(native.run(), name=f"gateway {provider.info.id}")
     refreshing = asyncio.create_task(
         maintain_pull_secrets(provider.cluster, RegistryCredentials(secrets)), name=f"pull secrets {provider.info.id}"
@@ -77,19 +89,38 @@ async def open_cluster_gateway(
         restoring.cancel()
         refreshing.cancel()
         await asyncio.wait([restoring, refreshing])
+        if isinstance(gateway, ClusterGateway):
+            await gateway.aclose()
+
+
+def _is_collector_local(settings: Settings) -> bool:
+    """Return whether the collector has a loopback address, at which no pod can reach it."""
+    host = urlsplit(settings.telemetry.endpoint).hostname or ""
+    return host in ("localhost", "::1") or host.startswith("127.")
 
 
 def _create_tunnels(
     provider_id: str, pods: ClusterGatewayPods, settings: Settings, mesh: GatewayMesh
 ) -> "PodTunnels":
     from iarnet.traffic.gateway.tunnels.pods import PodTunnels
+    from workers.adapters.request_tracing import create_request_tracing
 
-    return PodTunnels(provider_id, pods, access_log=settings.gateway.access_log, is_revoked=mesh.is_revoked)
+    tracing = None if _is_collector_local(settings) else create_request_tracing(settings.telemetry)
+    access_log = settings.gateway.access_log
+    return PodTunnels(provider_id, pods, access_log=access_log, tracing=tracing, is_revoked=mesh.is_revoked)
 
 
-async def _select_backends(provider: KubernetesProvider, store: Store, app: str) -> dict[str, Backend]:
-    traffic = await store.traffic.get_app_traffic(app, provider.info.id)
-    ports = select_forwarded_ports(traffic)
+async def _select_backends(
+    provider: KubernetesProvider,
+    native: KubernetesGateway,
+    gateway: ClusterGateway,
+    pods: ClusterGatewayPods,
+    app: str,
+) -> dict[str, Backend]:
+    traffic = await native.read_pod_traffic(app)
+    # After a restart of the node, only the Services tell that the pods were ready.
+    selected = {component for component in traffic.proxied if await pods.is_selected(app, component)}
+    ports = select_forwarded_ports(traffic, selected | gateway.list_ready_components(app))
     backend = Backend(provider.cluster.names.gateway_selector(app), ports)
     return {service.component: backend for service in traffic.services if service.name in ports}
 

@@ -6,7 +6,8 @@ from iarnet.errors import Conflict
 from iarnet.models.app import Revision
 from iarnet.models.autoscaler import ScalingPolicy
 from iarnet.models.component import Component
-from iarnet.models.traffic import Service
+from iarnet.models.gateway_pod import GATEWAY_POD_HINT
+from iarnet.store.base import Store
 
 _UNSCALABLE_KINDS = ("job", "database", "cache", "queue")
 
@@ -37,12 +38,19 @@ def require_scalable(app: str, component: Component, policy: ScalingPolicy) -> N
         raise Conflict(f"{where} cannot be autoscaled, because it {obstacle}.", where=where, hint=hint)
 
 
-def require_counted_requests(app: str, name: str, policy: ScalingPolicy, services: Collection[Service]) -> None:
-    """Raise `Conflict` if a policy scales the component `name` by requests that no gateway counts."""
-    own = [each for each in services if each.component == name]
-    if policy.requests_per_s and (not own or any(each.is_native for each in own)):
+async def require_counted_requests(store: Store, app: str, name: str, policy: ScalingPolicy) -> None:
+    """Raise `Conflict` if a policy scales the component `name` by requests that no gateway can count."""
+    if not policy.requests_per_s:
+        return
+    own = [each for each in await store.traffic.list_services(app) if each.component == name]
+    proxies = {each.info.id for each in await store.providers.list_states() if each.info.capabilities.has_proxy}
+    if not own:
         hint = "Scale by CPU or memory. Requests are counted only while a component runs behind the Envoy gateway."
-        raise Conflict(f"The requests to {app}/{name} are not counted.", where="requests_per_s", hint=hint)
+    elif clusters := [each.provider_id for each in own if each.is_native and each.provider_id not in proxies]:
+        hint = f"{clusters[0]} cannot run a gateway pod. {GATEWAY_POD_HINT}"
+    else:
+        return
+    raise Conflict(f"The requests to {app}/{name} are not counted.", where="requests_per_s", hint=hint)
 
 
 def with_replicas(revision: Revision, replicas: Mapping[str, int]) -> Revision:

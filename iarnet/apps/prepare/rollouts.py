@@ -291,8 +291,9 @@ def _is_release(request: ChangeRequest) -> bool:
 
 
 def _find_gateway_obstacle(component: Component, network: NetworkPlan) -> str:
-    if clusters := [id for id in network.providers if network.request.get_capabilities(id).native_services]:
-        return f"the Services of {clusters[0]} cannot divide requests by revision"
+    for id in network.providers:
+        if (capabilities := network.request.get_capabilities(id)).native_services and not capabilities.has_proxy:
+            return f"{id} cannot run a gateway pod, which needs `builds.registry` or `gateway.image`"
     served = {port.component for plan in network.providers.values() for port in plan.ports.after}
     return "" if component.name in served else "it is not reached through the gateway"
 

@@ -91,7 +91,7 @@ class SettingsApplier:
                 rule = writer.build_rule(entry)
                 (await load_app_firewall(self.store, writer.app, rule)).require_enforceable(rule)
             case ScalingPolicy():
-                require_counted_requests(writer.app, name, entry, await self.store.traffic.list_services(writer.app))
+                await require_counted_requests(self.store, writer.app, name, entry)
 
     async def _write(self, writer: ConfigurationWriter, deployment: Deployment, change: SettingChange) -> None:
         entry, secret = parse_entry(change.key, change.after), webhook_secret_name(writer.app)

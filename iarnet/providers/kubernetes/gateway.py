@@ -1,4 +1,4 @@
-"""The gateway of a cluster, which has no proxy: Services and Ingresses carry the traffic (decision 0121)."""
+"""The Services and Ingresses that carry the traffic in a cluster (decision 0121)."""
 
 import asyncio
 from base64 import b64decode
@@ -19,7 +19,13 @@ from iarnet.errors import (
 from iarnet.models.app_traffic import restrict_services
 from iarnet.models.domains import Domain
 from iarnet.models.firewall import FirewallRule, select_rules
-from iarnet.models.gateway_pod import assign_listener_ports, needs_gateway_pod
+from iarnet.models.gateway_pod import (
+    GATEWAY_POD_HINT,
+    PodTraffic,
+    assign_listener_ports,
+    needs_gateway_pod,
+    select_proxied_components,
+)
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import (
     PENDING_ADDRESS,
@@ -71,6 +77,8 @@ class KubernetesGateway:
     Kubernetes adds an admitted pod to its Services while it is ready and not terminating.
 
     Args:
+        has_proxy: Returns whether the cluster can run gateway pods.
+        traces_requests: Whether these pods trace HTTP requests.
         select_backends: If set, it is asked whenever an application is applied.
         store_certificate: Receives the certificates that cert-manager writes.
     """
@@ -82,12 +90,16 @@ class KubernetesGateway:
         secrets: SecretReader,
         *,
         load_balancer_timeout_s: float = LOAD_BALANCER_TIMEOUT_S,
+        has_proxy: Callable[[], bool] = bool,
+        traces_requests: bool = False,
         select_backends: SelectBackends | None = None,
         store_certificate: StoreCertificate | None = None,
     ) -> None:
         self.select_backends = select_backends
         self._store_certificate = store_certificate
         self._cluster = cluster
+        self._has_proxy = has_proxy
+        self._traces_requests = traces_requests
         self._store = store
         self._bound_servers = BoundServers(store)
         self._secrets = secrets
@@ -139,6 +151,8 @@ class KubernetesGateway:
             if any(service.component == instance.component for service in await self._list_services(instance.app)):
                 fields = instance.model_dump(include={"app", "component", "provider_id", "revision"})
                 address = instance.address or PENDING_ADDRESS
+                for known in await self._store.traffic.list_endpoints(instance.app, self._provider_id):
+                    fields |= {"weight": known.weight} if known.instance == instance.name else {}
                 await self._store.traffic.put_endpoint(Endpoint(**fields, instance=instance.name, address=address))
             await self._apply(instance.app)
             node_ports = await self._list_new_node_ports(instance)
@@ -182,7 +196,7 @@ class KubernetesGateway:
         return {host: text for found in self._domain_errors.values() for host, text in found.items()}
 
     async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
-        """Return no circuit breakers: planning refuses them."""
+        """Return no circuit breakers: Services have none."""
         return []
 
     async def health_check_results(self) -> dict[str, bool]:
@@ -197,8 +211,8 @@ class KubernetesGateway:
         """Apply an app's stored configuration, or that of all apps if anything was stored since the last time.
 
         Raises:
-            GatewayRefused: The app has a route, an external endpoint, a weight or a new domain that Services and
-                Ingresses cannot implement.
+            GatewayRefused: The app has a new domain that an Ingress cannot serve, or needs a proxy that the cluster
+                cannot run.
         """
         with self._translate_errors():
             async with asyncio.timeout(within_s):
@@ -208,6 +222,19 @@ class KubernetesGateway:
         """Make an app's objects match the store and `select_backends`. This costs no request if they already do."""
         async with self._locks[app]:
             await self._apply(app)
+
+    async def read_pod_traffic(self, app: str) -> PodTraffic:
+        """Read an app's configuration from the store, with the components that need its gateway pods as a proxy."""
+        traffic = await self._store.traffic.get_app_traffic(app, self._provider_id)
+        counted = [
+            a.component for a in await self._store.autoscalers.list_autoscalers(app) if a.policy.requests_per_s
+        ]
+        is_traced = self._traces_requests and self._has_proxy()
+        if not (proxied := select_proxied_components(traffic, counted=counted, is_traced=is_traced)):
+            return PodTraffic(**dict(traffic))
+        domains = await self._list_domains(app, traffic.services)
+        routed = frozenset(s.name for domain, s in domains.items() if not self._check_domain(domain, s))
+        return PodTraffic(**dict(traffic), proxied=proxied, ingress_services=routed)
 
     async def run(self) -> None:
         """Restore the objects that others change or delete, until canceled. An unused cluster is not watched."""
@@ -246,8 +273,12 @@ class KubernetesGateway:
         return True
 
     async def _refresh_app(self, app: str) -> None:
-        if await self._list_services(app):
-            await self._reject_proxy_features(app)
+        if not self._has_proxy() and (proxied := (await self.read_pod_traffic(app)).proxied):
+            raise GatewayRefused(
+                f"{app}/{min(proxied)} needs a proxy for this, and {self._provider_id} cannot run a gateway pod.",
+                where=self._provider_id,
+                hint=GATEWAY_POD_HINT,
+            )
         async with self._locks[app]:
             known = self._domain_errors.get(app, {})
             refusals = await self._apply(app)
@@ -264,20 +295,6 @@ class KubernetesGateway:
         for app in apps:
             with suppress(GatewayRefused):  # reported by `service_bind_errors`
                 await self.apply(app)
-
-    async def _reject_proxy_features(self, app: str) -> None:
-        endpoints = await self._store.traffic.list_endpoints(app, self._provider_id)
-        features = {
-            "routes": bool(await self._store.traffic.list_routes(app)),
-            "external endpoints": any(endpoint.revision is None for endpoint in endpoints),
-            "endpoint weights": any(e.weight != Endpoint.model_fields["weight"].default for e in endpoints),
-        }
-        for feature in (name for name, is_used in features.items() if is_used):
-            raise GatewayRefused(
-                f"{app} runs on {self._provider_id}, and Kubernetes Services do not support {feature}.",
-                where=self._provider_id,
-                hint="To use this feature, run the application on a Docker provider.",
-            )
 
     async def _apply(self, app: str, *, await_load_balancers: bool = False) -> dict[str, GatewayRefused]:
         """Apply an app while its lock is held, and return the refusals that affect only a domain, by host."""
@@ -453,7 +470,7 @@ class KubernetesGateway:
         """Return the ports and transports at which the gateway pod of each `allow-app` rule serves its subject."""
         found: dict[FirewallRule, list[tuple[int, str]]] = {}
         for rule in select_rules(rules, "allow-app"):
-            if needs_gateway_pod(traffic := await self._store.traffic.get_app_traffic(rule.app, self._provider_id)):
+            if needs_gateway_pod(traffic := await self.read_pod_traffic(rule.app)):
                 ports = assign_listener_ports(traffic.services)
                 # A policy without ports would open all of them.
                 if covered := [s for s in traffic.services if rule.covers(s.component, s.port)]:

@@ -1,10 +1,10 @@
-"""Manifests of an application's gateway pod and of the objects around it (decision 0122). No I/O."""
+"""Manifests of an application's gateway pod and of the objects around it (decisions 0122 and 0306). No I/O."""
 
 from base64 import b64encode
 from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.config.kubernetes import KubernetesOptions
-from iarnet.models.gateway_pod import CONFIG_DIRECTORY, SOCKET_DIRECTORY, TUNNEL_PORT
+from iarnet.models.gateway_pod import ADMIN_SOCKET, CONFIG_DIRECTORY, SOCKET_DIRECTORY, TUNNEL_PORT
 from iarnet.models.traffic import Service
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object
@@ -17,7 +17,20 @@ UPSTREAM_LABELS = {GATEWAY_LABEL: "upstream"}
 
 _USER_ID = 65532
 _RESOURCES = {"requests": {"cpu": "50m", "memory": "64Mi"}, "limits": {"memory": "512Mi"}}
-_STOP_TIMEOUT_S = 5
+_REQUEST_DRAIN_S = 30
+_DRAIN_SCRIPT = r"""
+use IO::Socket::UNIX;
+sub request {
+    my $socket = IO::Socket::UNIX->new(Peer => $ARGV[0]) or exit;
+    print $socket "$_[0] HTTP/1.1\r\nHost: envoy\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+    join "", <$socket>;
+}
+request("POST /healthcheck/fail");
+sleep $ARGV[1];
+sleep 1 while request("GET /clusters") =~ /::rq_active::[1-9]/;
+"""
+"""Has Envoy close each HTTP connection after its next response, and waits for kube-proxy and the open requests."""
+
 _IPV4_ONLY = {"ipFamilyPolicy": "SingleStack", "ipFamilies": ["IPv4"]}  # Envoy listens on 0.0.0.0
 
 
@@ -46,7 +59,7 @@ class GatewayManifests:
         manifest["metadata"]["name"] = self.pull_secret
         return manifest
 
-    def build_deployment(self, image: PodImage, command: Sequence[str]) -> Object:
+    def build_deployment(self, image: PodImage, command: Sequence[str], replicas: int = 1) -> Object:
         """Build the Deployment, whose pod meets the `restricted` Pod Security Standard."""
         container = {
             "name": CONTAINER_NAME,
@@ -56,7 +69,9 @@ class GatewayManifests:
             "ports": [{"name": "tunnel", "containerPort": TUNNEL_PORT}],
             # Envoy opens its listeners only after it has loaded all files.
             "readinessProbe": {"tcpSocket": {"port": "tunnel"}, "periodSeconds": 1, "failureThreshold": 5},
-            "lifecycle": {"preStop": {"sleep": {"seconds": DEFAULT_DRAIN_S}}},
+            "lifecycle": {
+                "preStop": {"exec": {"command": ["perl", "-e", _DRAIN_SCRIPT, ADMIN_SOCKET, str(DEFAULT_DRAIN_S)]}}
+            },
             "resources": _RESOURCES,
             "securityContext": {
                 "allowPrivilegeEscalation": False,
@@ -70,8 +85,11 @@ class GatewayManifests:
         }
         architecture = {"kubernetes.io/arch": image.architecture} if image.architecture else {}
         pull_secrets = [*self._options.pull_secrets, *([self.pull_secret] if image.docker_config else [])]
+        apart = {"labelSelector": {"matchLabels": self.selector}, "topologyKey": "kubernetes.io/hostname"}
+        preferences = [{"weight": 100, "podAffinityTerm": apart}]
         pod = {
             "containers": [container],
+            "affinity": {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferences}},
             "volumes": [
                 {"name": "config", "secret": {"secretName": self.name, "defaultMode": 0o440}},
                 {"name": "sockets", "emptyDir": {"medium": "Memory"}},
@@ -83,14 +101,20 @@ class GatewayManifests:
             },
             "automountServiceAccountToken": False,
             "enableServiceLinks": False,
-            "terminationGracePeriodSeconds": DEFAULT_DRAIN_S + _STOP_TIMEOUT_S,
+            "terminationGracePeriodSeconds": DEFAULT_DRAIN_S + _REQUEST_DRAIN_S,
             "nodeSelector": self._options.node_selector | architecture,
             "tolerations": self._options.pod_tolerations,
             "imagePullSecrets": [{"name": name} for name in pull_secrets],
         }
         template = {"metadata": {"labels": self._labels}, "spec": pod}
-        spec = {"replicas": 1, "selector": {"matchLabels": self.selector}, "template": template}
+        spec = {"replicas": replicas, "selector": {"matchLabels": self.selector}, "template": template}
         return self._build("apps/v1", "Deployment", {"spec": spec})
+
+    def build_disruption_budget(self) -> Object:
+        """Build the budget that lets a drain evict one of several pods at a time."""
+        spec = {"selector": {"matchLabels": self.selector}, "maxUnavailable": 1}
+        spec |= {"unhealthyPodEvictionPolicy": "AlwaysAllow"}
+        return self._build("policy/v1", "PodDisruptionBudget", {"spec": spec})
 
     def build_tunnel_service(self) -> Object:
         """Build the Service that publishes the tunnel port. Kubernetes chooses the node port."""
@@ -102,7 +126,7 @@ class GatewayManifests:
         """Build the policy that admits only the application's pods, except to the tunnel port and to `published`.
 
         Args:
-            published: The service of each listener that serves a published port, by the pod's port.
+            published: The service of each listener that serves a published port or a domain, by the pod's port.
         """
         ports: dict[tuple[str, ...], list[Object]] = {(): [{"port": TUNNEL_PORT, "protocol": "TCP"}]}
         for port, service in sorted(published.items()):

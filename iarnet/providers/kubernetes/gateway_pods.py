@@ -1,4 +1,4 @@
-"""The lifecycle of gateway pods, which connect the applications in a cluster to other providers (decision 0122)."""
+"""The lifecycle of gateway pods, which are the tunnels and the proxy of a cluster's applications (decision 0122)."""
 
 import asyncio
 from base64 import b64decode
@@ -8,8 +8,7 @@ from contextlib import closing, suppress
 import structlog
 
 from iarnet.errors import IarnetError, NotFound, ProviderError, ProviderRefused
-from iarnet.models.app_traffic import AppTraffic
-from iarnet.models.gateway_pod import TUNNEL_PORT, assign_listener_ports
+from iarnet.models.gateway_pod import TUNNEL_PORT, PodTraffic, assign_listener_ports
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.api_errors import PermissionMissing
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, get_condition, is_terminating
@@ -26,7 +25,8 @@ _SETTLE_S = 5.0  # the scheduler and quotas act on caches, so a refusal may be o
 _REQUEST_TIMEOUT_S = 10.0
 _LOG_TAIL_LINES = 10
 _RELOAD_ANNOTATION = "iarnet.reloaded-after"
-_KINDS = (kinds.SERVICE, kinds.DEPLOYMENT, kinds.NETWORK_POLICY, kinds.SECRET)
+_REQUIRED_KINDS = (kinds.DEPLOYMENT, kinds.NETWORK_POLICY, kinds.SECRET)
+_KINDS = (kinds.SERVICE, kinds.POD_DISRUPTION_BUDGET, *_REQUIRED_KINDS)
 _STARTING_REASONS = (None, "ContainerCreating", "PodInitializing")
 _HTTP_CLIENT = r"""
 use IO::Socket::UNIX;
@@ -63,9 +63,7 @@ class ClusterGatewayPods:
         pods, deployment = await self._list_pods(app), await self._get(kinds.DEPLOYMENT, app)
         if any(map(_is_ready, pods)):
             return ""
-        problem = (
-            f"The gateway pod on {self._cluster.provider_id}, which connects {app} to other providers, is not ready"
-        )
+        problem = f"The gateway pod of {app} on {self._cluster.provider_id} is not ready"
         if deployment is None:
             return f"{problem}: its Deployment is missing. Run `iarnet apps restart {app}` to create it again."
         found = pods[-1] if pods else deployment
@@ -94,7 +92,7 @@ class ClusterGatewayPods:
                 await self._cluster.client.patch(kinds.POD, metadata["namespace"], metadata["name"], changes)
 
     async def start(self, app: str, command: Sequence[str]) -> None:
-        """Apply the objects, and wait until the pod is ready and its tunnel port has an address.
+        """Apply the objects, and wait until a pod is ready.
 
         Raises:
             ProviderRefused: The pod can't be created, scheduled or started.
@@ -105,7 +103,7 @@ class ClusterGatewayPods:
             image = await self._ensure_image(app)
         except IarnetError as error:
             # An outage of the registry must not keep a running pod from getting its configuration.
-            if not (any(map(_is_ready, await self._list_pods(app))) and await self.list_hosts(app)):
+            if not (any(map(_is_ready, await self._list_pods(app))) and await self.is_started(app)):
                 raise
             log.warning("gateway image unavailable; keeping the running pod", app=app, problem=error.message)
             return
@@ -113,27 +111,70 @@ class ClusterGatewayPods:
             await cluster.apply_owned(manifests.build_network_policy({}))
         if image.docker_config:
             await cluster.apply_owned(manifests.build_pull_secret(image))
-        await cluster.apply_owned(manifests.build_deployment(image, command))
-        await cluster.apply_owned(manifests.build_tunnel_service())
+        existing = await self._get(kinds.DEPLOYMENT, app)
+        replicas = max(existing["spec"]["replicas"], 1) if existing else 1
+        await cluster.apply_owned(manifests.build_deployment(image, command, replicas))
         await self._wait_until_ready(app, image)
 
+    async def is_started(self, app: str) -> bool:
+        """Return whether the Deployment, the NetworkPolicy and the Secret exist, from the cache."""
+        return all([await self._get(kind, app) for kind in _REQUIRED_KINDS])
+
+    async def scale(self, app: str, replicas: int) -> None:
+        """Set the Deployment's replicas, and give several of them a disruption budget."""
+        cluster, manifests = self._cluster, self._describe(app)
+        if replicas > 1 and await self._get(kinds.POD_DISRUPTION_BUDGET, app) is None:
+            await cluster.apply_owned(manifests.build_disruption_budget())
+        if (deployment := await self._get(kinds.DEPLOYMENT, app)) and deployment["spec"]["replicas"] != replicas:
+            changes = {"spec": {"replicas": replicas}}
+            await cluster.client.patch(kinds.DEPLOYMENT, manifests.namespace, manifests.name, changes)
+
+    async def publish(self, app: str) -> None:
+        """Create the tunnel port's Service if it is missing. Raises `ProviderRefused` if it gets no address."""
+        manifests, services = self._describe(app), await self._cluster.watch(kinds.SERVICE)
+        service = await self._get(kinds.SERVICE, app)
+        if service is None or service["spec"]["type"] != self._cluster.options.service_type:
+            service = await self._cluster.apply_owned(manifests.build_tunnel_service())
+
+        def has_address() -> bool:
+            found = services.get(manifests.namespace, manifests.name)
+            return bool(found and (found["spec"]["type"] != "LoadBalancer" or get_load_balancer_host(found)))
+
+        try:
+            await services.wait_for(has_address, timeout_s=_START_TIMEOUT_S)
+        except TimeoutError:
+            raise self._start_error(
+                app, service, f"its Service got no address within {_START_TIMEOUT_S:g} s."
+            ) from None
+
+    async def unpublish(self, app: str) -> None:
+        """Delete the tunnel port's Service if it exists."""
+        if (service := await self._get(kinds.SERVICE, app)) and not is_terminating(service):
+            await self._cluster.delete(service)
+
+    async def is_selected(self, app: str, component: str) -> bool:
+        """Return whether a component's Service leads to the gateway pods, from the cache."""
+        manifests, name = self._describe(app), self._cluster.names.service(app, component)
+        service = (await self._cluster.watch(kinds.SERVICE)).get(manifests.namespace, name)
+        return service is not None and service["spec"].get("selector") == manifests.selector
+
     async def list_hosts(self, app: str) -> list[tuple[str, int]]:
-        """Return the hosts and ports that lead to the tunnel port, from the cache; none if an object is missing."""
-        service, *others = [await self._get(kind, app) for kind in _KINDS]
-        if not (service and all(others)):
+        """Return the hosts and ports that lead to the tunnel port, from the cache; none without a Service."""
+        if (service := await self._get(kinds.SERVICE, app)) is None:
             return []
         if service["spec"]["type"] == "LoadBalancer":
             return [(host, TUNNEL_PORT)] if (host := get_load_balancer_host(service)) else []
         return [(host, service["spec"]["ports"][0]["nodePort"]) for host in await self._list_node_hosts(app)]
 
-    async def connect(self, app: str, traffic: AppTraffic) -> dict[str, str]:
+    async def connect(self, app: str, traffic: PodTraffic) -> dict[str, str]:
         """Apply the NetworkPolicy and the upstream Services, and return their cluster IPs by instance name."""
         manifests, ports = self._describe(app), assign_listener_ports(traffic.services)
-        published = {ports[s.name]: s for s in traffic.services if s.host_port}
+        published = {ports[s.name]: s for s in traffic.services if traffic.is_exposed(s)}
         upstreams = {
             endpoint.instance: manifests.build_upstream(endpoint.instance, services)
             for endpoint in traffic.endpoints
-            if (services := [s for s in traffic.services if s.component == endpoint.component])
+            if endpoint.revision is not None  # an external server has its own address
+            and (services := [s for s in traffic.services if s.component == endpoint.component])
         }
         await self._cluster.apply_owned(manifests.build_network_policy(published))
         applied = await asyncio.gather(*map(self._ensure_upstream, upstreams.values()))
@@ -147,13 +188,17 @@ class ClusterGatewayPods:
         upstreams = (await self._cluster.watch(kinds.SERVICE)).list(manifests.namespace, labels=labels)
         await asyncio.gather(*(self._cluster.delete(s) for s in upstreams if s["metadata"]["name"] not in kept))
 
-    async def request(self, app: str, socket: str, target: str) -> bytes:
-        """Send `GET target` to a Unix socket in the newest ready pod. Raises `ProviderError` or `NotFound`."""
-        ready = [pod for pod in await self._list_pods(app) if _is_ready(pod)]
+    async def list_ready(self, app: str) -> list[str]:
+        """Return the names of the ready pods that are not terminating, from the cache."""
+        return [pod["metadata"]["name"] for pod in await self._list_pods(app) if _is_ready(pod)]
+
+    async def request(self, app: str, pod: str, socket: str, target: str) -> bytes:
+        """Send `GET target` to a Unix socket in a pod. Raises `ProviderError` or `NotFound`."""
+        found = (await self._cluster.watch(kinds.POD)).get(self._describe(app).namespace, pod)
         with suppress(TimeoutError):
             async with asyncio.timeout(_REQUEST_TIMEOUT_S):
-                if ready:
-                    return await self._run(ready[-1], ["perl", "-e", _HTTP_CLIENT, socket, target])
+                if found:
+                    return await self._run(found, ["perl", "-e", _HTTP_CLIENT, socket, target])
         raise ProviderError(f"The gateway pod of {app} does not respond.", where=self._where)
 
     async def read_log_tail(self, app: str) -> tuple[str, ...]:
@@ -168,6 +213,13 @@ class ClusterGatewayPods:
                 ) as lines:
                     return tuple([line.decode(errors="replace") async for line in lines])
         return ()
+
+    async def stop(self, app: str) -> bool:
+        """Delete the Deployment, and return whether its pods are gone."""
+        manifests = self._describe(app)
+        if (deployment := await self._get(kinds.DEPLOYMENT, app)) and not is_terminating(deployment):
+            await self._cluster.delete(deployment)
+        return not (await self._cluster.watch(kinds.POD)).list(manifests.namespace, labels=manifests.selector)
 
     async def remove(self, app: str) -> None:
         """Delete the application's gateway objects. The pod terminates in the background."""
@@ -234,22 +286,18 @@ class ClusterGatewayPods:
 
     async def _wait_until_ready(self, app: str, image: PodImage) -> None:
         cluster, manifests = self._cluster, self._describe(app)
-        pods, deployments, services = [await cluster.watch(k) for k in (kinds.POD, kinds.DEPLOYMENT, kinds.SERVICE)]
+        pods, deployments = [await cluster.watch(kind) for kind in (kinds.POD, kinds.DEPLOYMENT)]
 
         def list_pending() -> list[Object]:
             """Return the objects that are not ready, the most specific first."""
-            deployment, service = (w.get(manifests.namespace, manifests.name) for w in (deployments, services))
-            if deployment is None or service is None:
+            if (deployment := deployments.get(manifests.namespace, manifests.name)) is None:
                 raise ProviderError(f"The gateway pod of {app} was deleted while it started.", where=self._where)
             current = [
                 pod
                 for pod in pods.list(manifests.namespace, labels=manifests.selector)
                 if not is_terminating(pod) and pod["spec"]["containers"][0]["image"] == image.reference
             ]
-            if not any(map(_is_ready, current)):
-                return [*current, deployment]
-            has_address = service["spec"]["type"] != "LoadBalancer" or get_load_balancer_host(service)
-            return [] if has_address else [service]
+            return [] if any(map(_is_ready, current)) else [*current, deployment]
 
         def find_failed() -> Object | None:
             return next(filter(_find_failure, list_pending()), None)
@@ -266,10 +314,9 @@ class ClusterGatewayPods:
 
     def _start_error(self, app: str, found: Object, reason: str) -> ProviderRefused:
         return ProviderRefused(
-            f"The gateway pod that connects {app} to other providers cannot start: {reason}",
+            f"The gateway pod of {app} cannot start: {reason}",
             where=self._where,
-            hint=f"Check `{format_describe_command(found)}` and the setting gateway.image, or place all components "
-            "on one provider.",
+            hint=f"Check `{format_describe_command(found)}` and the setting gateway.image.",
         )
 
 

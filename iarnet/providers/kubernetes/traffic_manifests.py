@@ -31,7 +31,7 @@ _CLUSTER_DNS = {"namespaceSelector": {"matchLabels": {_NAMESPACE_NAME_LABEL: "ku
 
 @dataclass(frozen=True)
 class Backend:
-    """Pods that receive a component's traffic in place of its own, because it also runs on other providers.
+    """Pods that receive a component's traffic in place of its own: the application's gateway pods.
 
     Attributes:
         selector: The labels of these pods, which are in the application's namespace.

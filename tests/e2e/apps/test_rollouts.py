@@ -50,6 +50,7 @@ _ANALYSIS = {"interval": "1s", "min_requests": 100, "max_latency_ratio": 1000}
 class Shop:
     node: NodeProcess
     name: str
+    host: str = "127.0.0.1"
 
     @property
     def port(self) -> int:
@@ -64,7 +65,7 @@ class Shop:
 
     def get(self, **headers: str) -> set[str]:
         """Return the versions that respond to ten requests."""
-        return {HTTP.get(f"http://127.0.0.1:{port}", headers=headers).text for port in [self.port] * 10}
+        return {HTTP.get(f"http://{self.host}:{port}", headers=headers).text for port in [self.port] * 10}
 
     def wait_for(self, status: str) -> dict[str, Any]:
         until(lambda: self.rollout["status"] == status or not self.rollout["is_open"], status, WITHIN_S)

@@ -101,7 +101,8 @@ def test_applications_with_the_same_component_names_stay_apart(site: Site, tmp_p
     assert {"Ingress", "Secret"} <= {*site.list_objects("north")}
     domain = node.api("GET", "/api/v1/communication/domains").json()["domains"][0]
     assert (domain["state"], domain["url"]) == ("pending", "https://north.localhost")
-    assert "do not support routes" in node.cli("domains", "routes", "create", "-a", "north", "web", "--to", "api").err
+    refusal = node.cli("domains", "routes", "create", "-a", "north", "web", "--to", "api")
+    assert "cannot run a gateway pod" in refusal.err
     assert "no traffic statistics" in node.ok("domains", "routes", "ls", "north").err
 
     for app in apis:

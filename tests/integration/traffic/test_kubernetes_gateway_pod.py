@@ -12,8 +12,7 @@ import pytest
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderError, ProviderRefused
-from iarnet.models.app_traffic import AppTraffic
-from iarnet.models.gateway_pod import assign_listener_ports
+from iarnet.models.gateway_pod import PodTraffic, assign_listener_ports
 from iarnet.models.traffic import Endpoint, ServedPort, Service
 from iarnet.models.tunnels import AppTunnels, Participant
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, build_gateway_image
@@ -115,9 +114,9 @@ async def bridge(kube: KubernetesCluster, tmp_path: Path) -> AsyncIterator[Bridg
         yield Bridge(kube, cluster, site, image)
 
 
-def build_traffic(app: App) -> AppTraffic:
+def build_traffic(app: App) -> PodTraffic:
     location = {"app": app.name, "provider_id": "cluster", "address": "10.0.0.1", "subnet": "10.0.0.1/32"}
-    return AppTraffic(
+    return PodTraffic(
         services=tuple(Service(**dict(port) | location) for port in app.ports),
         endpoints=tuple(e for e in app.endpoints if e.provider_id == "cluster"),
         imported=tuple(e for e in app.endpoints if e.provider_id != "cluster"),
@@ -179,7 +178,7 @@ async def test_pod_carries_traffic_both_ways_until_its_participant_is_removed(br
     await eventually(lambda: exchange_datagram(site, (ip, ports["dns"])), WITHIN_S)
     reader, writer = await site.connect(ports["db"], ip)
     assert await asyncio.wait_for(reader.readline(), WITHIN_S) == b"hello\n"
-    [load] = await tunnels.list_imported_loads("shop", "db", traffic)
+    [load] = await tunnels.list_loads("shop", "db", traffic)
     assert (load.instance, load.healthy, load.requests) == ("db-0", True, 1)
 
     # A restarted node adopts the pod and its key, even without a registry, and a change closes no connection.
@@ -203,7 +202,7 @@ async def test_pod_carries_traffic_both_ways_until_its_participant_is_removed(br
     await eventually(is_cut_off, WITHIN_S)
     assert "ok" not in await bridge.get("127.0.0.1", WEB.port)
 
-    await tunnels.apply("shop", AppTraffic())
+    await tunnels.apply("shop", PodTraffic())
     assert await bridge.kubectl("get", "deployments,services,secrets,networkpolicies", "-o=name") == ""
 
 
@@ -229,5 +228,5 @@ async def test_missing_image_is_reported_with_the_reason_and_leaves_nothing(brid
     tunnels = bridge.create_tunnels(f"{bridge.kube.registry}/missing:1")
     with pytest.raises(ProviderRefused, match=r"gateway pod .* (ErrImagePull|ImagePullBackOff).*missing"):
         await tunnels.describe("shop")
-    await tunnels.apply("shop", AppTraffic())
+    await tunnels.apply("shop", PodTraffic())
     assert await bridge.kubectl("get", "deployments,services,secrets,networkpolicies", "-o=name") == ""

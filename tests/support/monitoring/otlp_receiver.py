@@ -32,7 +32,7 @@ class Collector:
 
 
 @contextmanager
-def run_collector(tls: ssl.SSLContext | None = None) -> Iterator[Collector]:
+def run_collector(tls: ssl.SSLContext | None = None, host: str = "127.0.0.1") -> Iterator[Collector]:
     made = Collector()
 
     class Handler(BaseHTTPRequestHandler):
@@ -58,12 +58,12 @@ def run_collector(tls: ssl.SSLContext | None = None) -> Iterator[Collector]:
         def log_message(self, format: str, *args: Any) -> None:
             return
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+    with ThreadingHTTPServer((host, 0), Handler) as server:
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
         thread = threading.Thread(target=server.serve_forever)
         thread.start()
-        made.url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}"
+        made.url = f"{'https' if tls else 'http'}://{host}:{server.server_port}"
         try:
             yield made
         finally:

@@ -20,7 +20,7 @@ def link_hosts(cluster: KubernetesCluster, *hosts: Host) -> Iterator[None]:
     Every `Internet` has the same subnet, so tests take turns.
     """
     assert hosts[0].uplink
-    switch, router = hosts[0].uplink[0], _find_node(cluster.node_address)
+    switch, router = hosts[0].uplink[0], find_node(cluster.node_address)
     addresses = {node["status"]["addresses"][0]["address"] for node in cluster.get("nodes")["items"]}
     with ExitStack() as stack:
         with _suspend_timeout():
@@ -30,7 +30,7 @@ def link_hosts(cluster: KubernetesCluster, *hosts: Host) -> Iterator[None]:
         stack.callback(switch.run, "ip", "link", "delete", "cluster")
         router.run("ip", "address", "add", f"{_ROUTER}/24", "dev", _INTERFACE)
         router.run("ip", "link", "set", _INTERFACE, "up")
-        for node in map(_find_node, addresses - {cluster.node_address}):
+        for node in map(find_node, addresses - {cluster.node_address}):
             if not node.run("ip", "route", "show", "default"):
                 node.run("ip", "route", "replace", _SUBNET, "via", cluster.node_address)
                 stack.callback(node.run, "ip", "route", "delete", _SUBNET)
@@ -49,7 +49,7 @@ def _suspend_timeout() -> Iterator[None]:
         signal.setitimer(signal.ITIMER_REAL, remaining_s)
 
 
-def _find_node(address: str) -> Host:
+def find_node(address: str) -> Host:
     """Return the network namespace of the kubelet that has an address."""
     for pid in run_program("pgrep", "--exact", "kubelet").split():
         with suppress(OSError):

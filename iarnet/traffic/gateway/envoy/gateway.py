@@ -196,7 +196,7 @@ class EnvoyGateway(StoredGateway):
         if self._tunnels and config.tunnels:
             await self._tunnels.apply_app(app, config.tunnels, within_s)
         # Routes whose only backend is about to drain are updated first, so that no request fails.
-        if config.routes and (staged := _before_drain(config, before)).resolve_routes() != config.resolve_routes():
+        if config.routes and (staged := config.before_drain(before)).resolve_routes() != config.resolve_routes():
             rerouted = self._app_resources(staged, routing_endpoints=config.all_endpoints)
             await self._domains.apply_app(app, rerouted, has_domains=config.has_domains, within_s=within_s)
         rejection = await self._domains.apply_app(app, resources, has_domains=config.has_domains, within_s=within_s)
@@ -264,13 +264,3 @@ class EnvoyGateway(StoredGateway):
             links=config.links,
             tunnels=self._tunnels.exclude_revoked(config.tunnels) if self._tunnels else None,
         )
-
-
-def _before_drain(config: AppTrafficConfig, before: AppTrafficConfig) -> AppTrafficConfig:
-    """Return the configuration in which the endpoints that start to drain still have their previous state."""
-    previous = {endpoint.instance: endpoint for endpoint in before.all_endpoints}
-
-    def restore(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
-        return tuple(previous.get(e.instance, e) if e.state in ("draining", "held") else e for e in endpoints)
-
-    return config.model_copy(update={"endpoints": restore(config.endpoints), "imported": restore(config.imported)})

@@ -51,7 +51,7 @@ class EnvoyAdminClient:
         for _, host in await self.host_statuses(re.escape(f"{app}/{component}/") if app else ""):
             if instance := host.get("hostname"):
                 load = _parse_load(instance, host)
-                by_instance[instance] = _add_loads(by_instance[instance], load) if instance in by_instance else load
+                by_instance[instance] = add_loads(by_instance[instance], load) if instance in by_instance else load
         return by_instance
 
     async def failing_targets(self) -> set[HealthCheckTarget]:
@@ -134,7 +134,8 @@ def _parse_load(instance: str, host: Mapping[str, Any]) -> EndpointLoad:
     )
 
 
-def _add_loads(first: EndpointLoad, second: EndpointLoad) -> EndpointLoad:
+def add_loads(first: EndpointLoad, second: EndpointLoad) -> EndpointLoad:
+    """Return the sum of two loads of one instance."""
     return EndpointLoad(
         instance=first.instance,
         connections=first.connections + second.connections,

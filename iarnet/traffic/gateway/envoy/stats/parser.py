@@ -115,6 +115,10 @@ class TrafficSampleWindow:
         last = self._samples[-1][1] if self._samples else {}
         self._samples.append((now, {key: last[key] if last.get(key) == c else c for key, c in counts.items()}))
 
+    def is_due(self, now: float) -> bool:
+        """Return whether the last sample is about `SAMPLE_INTERVAL_S` old."""
+        return not self._samples or now - self._samples[-1][0] >= 0.9 * SAMPLE_INTERVAL_S
+
     def recent(self, now: float, key: TrafficKey, counts: TrafficCounters) -> RecentTraffic | None:
         """Return the rates since the oldest sample, or None if the window covers only a few seconds."""
         if not self._samples or (over_s := now - self._samples[0][0]) < _MIN_WINDOW_S:

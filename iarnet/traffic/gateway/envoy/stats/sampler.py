@@ -50,6 +50,14 @@ class TrafficSampler:
         counts = await self._read_counters(app)
         return await asyncio.to_thread(self._summarize, counts, time.monotonic())
 
+    async def sample_traffic_stats(self) -> list[ServiceTraffic]:
+        """Return the statistics of all apps, and keep the reading as a sample if one is due. This replaces `run`."""
+        counts, now = await self._read_counters(), time.monotonic()
+        stats = self._summarize(counts, now)
+        if self._window.is_due(now):
+            self._window.add_sample(now, counts)
+        return stats
+
     def _summarize(self, counts: dict[TrafficKey, TrafficCounters], now: float) -> list[ServiceTraffic]:
         return [
             to_service_traffic(key, counts[key], self._window.recent(now, key, counts[key])) for key in sorted(counts)
