@@ -11,7 +11,6 @@ from iarnet.errors import ProviderRefused
 from iarnet.models.component import CircuitBreakerLimits, Component, EnvVar, OutlierDetection, Port
 from iarnet.models.edge import Edge
 from iarnet.models.traffic import PENDING_PUBLIC_HOST, Route, RouteBackend
-from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.support.stores import new_store
 from tests.unit.activities.test_network_plan import API, DB, WEB, WORKER, World, list_deployed, list_predecessors
@@ -117,14 +116,22 @@ async def test_an_impossible_exact_port_is_refused(world: NativeWorld, component
     "settings",
     [{"limits": CircuitBreakerLimits(requests=1)}, {"ejection": OutlierDetection()}, {"session_affinity": "cookie"}],
 )
-def test_placement_rejects_a_cluster_for_the_settings_of_a_proxy(settings: dict[str, Any]) -> None:
-    assert f"sets {next(iter(settings))}" in placement_demand(WEB.model_copy(update=settings)).pod_refusal
+async def test_the_settings_of_a_proxy_need_gateway_pods(world: NativeWorld, settings: dict[str, Any]) -> None:
+    [(key, value)], web = settings.items(), WEB.model_copy(update=settings)
+    world.set_capabilities("p", tunnels=False)
+    with pytest.raises(ProviderRefused, match=f"web.{key} needs a proxy"):
+        await world.deploy((web, "p"))
+    world.set_capabilities("p", tunnels=True)
+    assert [getattr(port, key) for port in (await world.deploy((web, "p")))["serve.p"].serves] == [value]
 
 
-async def test_an_application_with_a_route_is_refused(world: NativeWorld) -> None:
+async def test_a_route_needs_gateway_pods(world: NativeWorld) -> None:
     world.routes = (Route(id="canary", app="shop", component="web", to=(RouteBackend(component="web"),)),)
+    world.set_capabilities("p", tunnels=False)
     with pytest.raises(ProviderRefused, match="route canary"):
         await world.deploy((WEB, "p"))
+    world.set_capabilities("p", tunnels=True)
+    assert "serve.p" in await world.deploy((WEB, "p"))
 
 
 async def test_each_load_balancer_has_its_own_ports(world: NativeWorld) -> None:
