@@ -90,7 +90,7 @@ from iarnet.runtime import fault_injection
 from iarnet.scheduling.placement.capacity import allocatable_resources
 from iarnet.store.base import Clock, Store
 from iarnet.store.placement_context import PlacementContexts
-from iarnet.tasks.job_runs import add_job_builds, describe_unrunnable_schedules
+from iarnet.tasks.job_runs import add_job_builds
 from iarnet.traffic.published_ports import is_host_reachable
 
 _MAX_PLAN_BYTES = 1_500_000
@@ -540,7 +540,6 @@ def _describe_consequences(
         *rollback_override_notes(revision.number, target.deferred_overrides),
         *rotated_secret_notes(snapshot.previous, revision),
         *describe_unmatched_bindings(revision),
-        *describe_unrunnable_schedules(revision, placed.placement, snapshot.states),
         *privilege_notes(revision.components),
         *describe_clamped_values(revision.components),
         *downtime_notes(operations, clusters),

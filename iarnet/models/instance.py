@@ -17,7 +17,7 @@ from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
-from iarnet.models.workload import WorkloadType, is_job_instance, is_task_app
+from iarnet.models.workload import WorkloadType, is_task_app, is_task_instance
 
 _MEMORY_BURST_FACTOR, _MIN_MEMORY_BURST_BYTES = 4, 2 * GIB
 
@@ -128,7 +128,7 @@ class InstanceSpec(Value):
 
     def is_completed_by(self, instance: "Instance") -> bool:
         """Return whether the instance must not run again: it has done its work, or a task has exited in any way."""
-        is_task = self.kind == "job" and (is_task_app(self.app) or is_job_instance(self.name))
+        is_task = self.kind == "job" and is_task_instance(self.app, self.name)
         return (is_task and instance.state == "exited") or instance.is_complete(self)
 
     @property

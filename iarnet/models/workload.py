@@ -33,3 +33,8 @@ def build_job_instance_name(task_id: str, attempt: int) -> str:
 def is_job_instance(instance: str) -> bool:
     """Return whether an instance name is that of a job. It has an application, but is never planned or healed."""
     return _JOB_INSTANCE_NAME.fullmatch(instance) is not None
+
+
+def is_task_instance(app: str, instance: str) -> bool:
+    """Return whether an instance is the attempt of a task or of a job's run, which never starts a second time."""
+    return is_task_app(app) or is_job_instance(instance)

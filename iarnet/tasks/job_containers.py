@@ -15,19 +15,14 @@ from iarnet.models.task import Task
 from iarnet.planning.bindings import insert_addresses, map_addresses
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.drift import CHANGING_STATUSES
+from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.base import Provider
 from iarnet.scheduling.placement.aliases import list_provider_aliases
+from iarnet.scheduling.placement.filters import filter_by_capabilities, filter_by_registry
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Clock, Store
-from iarnet.tasks.job_runs import (
-    JOB_PROVIDER_HINT,
-    JobTarget,
-    build_job_instance,
-    can_run_jobs,
-    is_app_active,
-    retarget_run,
-)
+from iarnet.tasks.job_runs import JobTarget, build_job_instance, is_app_active, retarget_run
 
 PrepareStart = Callable[[Provider, InstanceSpec], Awaitable[None]]
 """Puts an application's firewall rules in place before one of its containers starts."""
@@ -159,7 +154,7 @@ async def find_job_target(store: Store, app_name: str, component_name: str) -> J
         NotFound: The application or the component does not exist.
         ChangeInProgress: The component has no instance at this point of a change.
         Conflict: The application or the component is not running.
-        ProviderRefused: The component runs only where jobs cannot.
+        ProviderRefused: The component has no replicas, and no provider of its application can run it.
     """
     app = await store.apps.get(app_name)
     if not is_app_active(app):
@@ -176,9 +171,9 @@ async def find_job_target(store: Store, app_name: str, component_name: str) -> J
         def rank(each: Instance) -> tuple[object, ...]:
             state = states[each.provider_id]
             is_current = (each.image == image, each.revision <= app.revision)
-            return (can_run_jobs(state.info), *is_current, state.status == "active", each.revision, -each.replica)
+            return (*is_current, state.status == "active", each.revision, -each.replica)
 
-        if target := await _copy_instance(store, app, instance := max(own, key=rank), states[instance.provider_id]):
+        if target := await _copy_instance(store, app, max(own, key=rank)):
             return target
     elif revision and component and not component.replicas:
         used = {each.provider_id for each in instances}
@@ -215,10 +210,7 @@ async def stop_job_runs(store: Store, app: str, provider_id: str, clock: Clock, 
         await asyncio.sleep(_POLL_INTERVAL_S)
 
 
-async def _copy_instance(store: Store, app: App, instance: Instance, state: ProviderState) -> JobTarget | None:
-    if not can_run_jobs(state.info):
-        message = f"{instance.component} runs on {instance.provider_id}, where jobs are not supported."
-        raise ProviderRefused(message, where=instance.provider_id, hint=JOB_PROVIDER_HINT)
+async def _copy_instance(store: Store, app: App, instance: Instance) -> JobTarget | None:
     if (spec := await store.instances.get_spec(instance.name)) is None:
         return None
     target = JobTarget(instance.provider_id, spec.model_copy(update={"epoch": app.epoch}))
@@ -236,10 +228,14 @@ async def _derive_target(
     states = [s for s in states if s.info.adopted_origin_id == (adoption.claim.origin_id if adoption else "")]
     aliases = list_provider_aliases([s.info for s in states], adoption.aliases) if adoption else {}
     allowed = [aliases.get(name, name) for name in (component.placement.providers if component.placement else ())]
-    usable = [s for s in states if can_run_jobs(s.info) and s.info.id in (used or allowed or [s.info.id])]
-    if not usable:
-        message = f"{app.name} runs on no Docker engine, so it cannot run jobs."
-        raise ProviderRefused(message, where=app.name, hint=JOB_PROVIDER_HINT)
+    states = [s for s in states if s.info.runs_containers and s.info.id in (used or allowed or [s.info.id])]
+    single = component.model_copy(update={"replicas": 1})
+    demands = [placement_demand(single).model_copy(update={"needs_publish": False})]
+    obstacles = {s.info.id: filter_by_capabilities(demands, s) or filter_by_registry(demands, s) for s in states}
+    if not (usable := [s for s in states if not obstacles[s.info.id]]):
+        reasons = "; ".join(f"{id}: {reason}" for id, reason in obstacles.items()) or "it has none"
+        hint = f"Change {component.name}, or move {app.name} to another provider with `iarnet apps move`."
+        raise ProviderRefused(f"No provider of {app.name} can run the job ({reasons}).", where=app.name, hint=hint)
 
     def rank(state: ProviderState) -> tuple[object, ...]:
         info = state.info
@@ -249,9 +245,7 @@ async def _derive_target(
     provider_id = min(usable, key=rank).info.id
     served = {each.component: each.address_index for each in await store.traffic.list_services(app.name, provider_id)}
     owner = await store.installation.get_or_create_owner("")
-    (spec,) = build_instance_specs(
-        revision, component.model_copy(update={"replicas": 1}), {}, owner, app.epoch, served
-    )
+    (spec,) = build_instance_specs(revision, single, {}, owner, app.epoch, served)
     hint = f"Give it an instance with `iarnet scale -a {app.name} {component.name}=1`."
     # Backups, moves and the firewall all go by an application's instances.
     if spec.volumes or spec.mounts:

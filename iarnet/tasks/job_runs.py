@@ -4,20 +4,16 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from iarnet.errors import InvalidComponent
-from iarnet.models.app import App, Revision
+from iarnet.models.app import App
 from iarnet.models.component import Component, EnvVar, PlacementConstraints
 from iarnet.models.cron import CRON_HINT, validate_cron, validate_timezone
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.job import JobSchedule
-from iarnet.models.placement import Placement
 from iarnet.models.plan import Operation
-from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.resources import MIB
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.planning.diff import COMMIT_OPERATION_ID
-
-JOB_PROVIDER_HINT = "Place the component on a Docker engine, or use `iarnet exec`."
 
 _ACTIVE_STATUSES = ("deploying", "running", "degraded", "failed")
 # A change waits for the runs that it stops, within the timeouts of its own steps.
@@ -41,11 +37,6 @@ class JobTarget(NamedTuple):
 def is_app_active(app: App) -> bool:
     """Return whether an application may run jobs: it is not stopped, being deleted, or only imported."""
     return app.status in _ACTIVE_STATUSES
-
-
-def can_run_jobs(provider: ProviderInfo) -> bool:
-    """Return whether a provider can run jobs. A cluster keeps tasks apart from applications."""
-    return provider.runs_containers and not provider.capabilities.native_services
 
 
 def validate_schedules(components: Iterable[Component]) -> None:
@@ -140,23 +131,6 @@ def add_job_builds(
         for op in operations
     )
     return (*added, *rest)
-
-
-def describe_unrunnable_schedules(
-    revision: Revision, placement: Placement, states: Mapping[str, ProviderState]
-) -> tuple[str, ...]:
-    """Return a warning for each component with schedules that is placed only where jobs cannot run."""
-    notes = []
-    for component in (each for each in revision.components if each.schedules):
-        placed = {placement.get_provider_id(component.name, n) for n in range(max(component.replicas, 1))}
-        ids = sorted(id for id in placed if id and id in states)
-        if ids and not any(can_run_jobs(states[id].info) for id in ids):
-            names = ", ".join(schedule.name for schedule in component.schedules)
-            notes.append(
-                f"warning: The scheduled jobs of {component.name} ({names}) will not run: provider {ids[0]} "
-                "is not a Docker engine."
-            )
-    return tuple(notes)
 
 
 def _find_schedule_problem(

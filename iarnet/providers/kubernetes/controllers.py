@@ -8,7 +8,7 @@ from datetime import datetime
 from functools import cached_property
 
 from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.workload import is_task_app
+from iarnet.models.workload import is_task_instance
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import get_condition, is_terminating
 from iarnet.providers.kubernetes.kinds import Kind, Object
@@ -46,7 +46,7 @@ def build_controller(spec: InstanceSpec, template: Object, volumes: Iterable[str
     scalable = {"replicas": 0, "selector": {"matchLabels": names.selector(spec.app, instance=spec.name)}}
     # A job that fails is not repeated, but one that is evicted is. A task is never repeated.
     rules = [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}]
-    disruption = {} if is_task_app(spec.app) else {"podFailurePolicy": {"rules": rules}}
+    disruption = {} if is_task_instance(spec.app, spec.name) else {"podFailurePolicy": {"rules": rules}}
     by_kind: dict[Kind, Object] = {
         kinds.DEPLOYMENT: scalable,
         # An ordered StatefulSet does not scale down while its pod is unhealthy.
@@ -104,8 +104,8 @@ class Workload:
 
     @property
     def is_task(self) -> bool:
-        """Whether the controller is the Job of a task, which gets one pod at most."""
-        return is_task_app(self.identity.app)
+        """Whether the controller is the Job of a task or of a job's run, which gets one pod at most."""
+        return is_task_instance(self.identity.app, self.identity.name)
 
     @property
     def is_started(self) -> bool:

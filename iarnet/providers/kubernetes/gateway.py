@@ -333,7 +333,7 @@ class KubernetesGateway:
         manifests = builder.build_services(services, backends)
         manifests += builder.build_headless_services(staying, {each["metadata"]["name"] for each in manifests})
         manifests += builder.build_disruption_budgets(staying)
-        if services or specs:
+        if services or specs or await self._has_job_runs(app):
             await ensure_namespace(self._cluster, app)
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
             grants = await self._store.firewall.list_rules(source_app=app)
@@ -353,6 +353,11 @@ class KubernetesGateway:
             waiting | unusable | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
         )
         return refusals
+
+    async def _has_job_runs(self, app: str) -> bool:
+        """Return whether a job is starting or running here. Its pod needs the policies even without any instance."""
+        attempts = (run.active_attempt for run in await self._store.jobs.list_runs(app, is_unfinished=True))
+        return any(attempt and attempt.provider_id == self._provider_id for attempt in attempts)
 
     async def _build_default_egress(self, app: str) -> list[Object]:
         if self._cluster.options.network_policies and await is_preview(self._store, app):

@@ -90,7 +90,7 @@ async def write_pod_data(
         await cluster.apply_owned(data.build_secret(metadata | annotations))
     if data.config:
         await cluster.apply_owned(data.build_config_map(metadata))
-    if workload.is_task:
+    if is_task_app(spec.app):  # The policies of its component select the run of a job.
         await cluster.apply_owned(build_task_policy(metadata, spec, cluster.names, cluster.default_egress))
     fault_injection.crash_if_fault_armed("kubernetes.secret.applied")
 

@@ -28,6 +28,8 @@ ADDRESS_INDEX_LABEL = "iarnet.address-index"
 """On a component's Service, the index by which `InstanceSpec.gateway_hosts` refers to its cluster IP."""
 GATEWAY_LABEL = "iarnet.gateway"
 """Marks the objects of an application's gateway pod. They belong to no instance, and only `gateway_pods` sets it."""
+KIND_LABEL = "app.kubernetes.io/component"
+"""On the objects of an instance, its kind. The run of a job has `job`, whatever the kind of its component."""
 ADMITTED_LABEL = "iarnet.admitted"
 """Services select only the pods on which this is `true`. See `traffic_admission`."""
 
@@ -132,7 +134,7 @@ class KubernetesNames:
     def instance_labels(self, spec: InstanceSpec) -> dict[str, str]:
         """Return the labels of an instance's controller, pods, Secret and ConfigMap."""
         return self.labels(spec.app, spec.component) | {
-            "app.kubernetes.io/component": spec.kind,
+            KIND_LABEL: spec.kind,
             "app.kubernetes.io/version": f"r{spec.revision}",
             NAME_LABEL: to_label_value(spec.name),
             REVISION_LABEL: str(spec.revision),

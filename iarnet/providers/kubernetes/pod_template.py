@@ -10,7 +10,7 @@ from iarnet.models.component import HEALTH_CHECK_HOST, HealthCheck
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.pod_limits import TMPFS_SIZE, find_pod_refusal
 from iarnet.models.volume import build_volume_key
-from iarnet.models.workload import is_task_app
+from iarnet.models.workload import is_job_instance, is_task_app
 from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object
@@ -101,14 +101,14 @@ def build_pod_template(
         "nodeSelector": options.node_selector
         | ({"kubernetes.io/arch": image.architecture} if image.architecture else {}),
         "tolerations": options.pod_tolerations,
-        "affinity": _build_affinity(spec, names),
+        "affinity": _build_affinity(spec, names, list(claims)),
     }
     # Image volumes have the label too, so that a volume helper is scheduled next to the pod that mounts them.
     volume_labels = {names.volume_label(spec.app, key): "mounted" for key in (*_list_declared_keys(spec), *claims)}
     # As real labels or annotations, a repository's could select foreign Services or configure the cluster's add-ons.
     user_labels = {"iarnet.labels": json.dumps(spec.container.labels)} if spec.container.labels else {}
     metadata = {
-        "labels": names.instance_labels(spec) | volume_labels | {ADMITTED_LABEL: "true"},
+        "labels": names.instance_labels(spec) | volume_labels | {ADMITTED_LABEL: str(spec.kind != "job").lower()},
         "annotations": {NAME_ANNOTATION: spec.name} | user_labels | _build_bandwidth_annotations(spec),
     }
     return {"metadata": metadata, "spec": _omit_empty(pod)}
@@ -255,7 +255,7 @@ def _build_dns_config(spec: InstanceSpec) -> Object:
     return _omit_empty({"searches": list(spec.container.dns_search), "options": options})
 
 
-def _build_affinity(spec: InstanceSpec, names: KubernetesNames) -> Object:
+def _build_affinity(spec: InstanceSpec, names: KubernetesNames, mounted_keys: list[str]) -> Object:
     """Spread the replicas of a component, and keep the pods that share a ReadWriteOnce claim on one node."""
 
     def select(labels: dict[str, str]) -> Object:
@@ -265,7 +265,9 @@ def _build_affinity(spec: InstanceSpec, names: KubernetesNames) -> Object:
         weighted = [{"weight": 100, "podAffinityTerm": term} for term in terms]
         return _omit_empty({"preferredDuringSchedulingIgnoredDuringExecution": weighted})
 
-    shared = [select({names.volume_label(spec.app, key): "mounted"}) for key in _list_declared_keys(spec)]
+    # The run of a job also shares the image volumes of the instance that it copies.
+    keys = _list_declared_keys(spec) or (mounted_keys if is_job_instance(spec.name) else [])
+    shared = [select({names.volume_label(spec.app, key): "mounted"}) for key in keys]
     if not shared:
         return {"podAntiAffinity": prefer([select(names.selector(spec.app, spec.component))])}
     # The scheduler counts only pods that match all required terms, so a second one would cancel the first.

@@ -29,7 +29,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
-from iarnet.models.workload import is_task_app
+from iarnet.models.workload import is_task_instance
 from iarnet.providers.base import ExecSession, ImageSource, SecretReader
 from iarnet.providers.kubernetes import kinds, launcher
 from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, get_architecture
@@ -151,7 +151,7 @@ class KubernetesProvider(NativeServicesMixin):
         """
         self._validate_spec(spec)
         view = await watch_workloads(self.cluster)
-        if is_task_app(spec.app) or spec.task_files:
+        if is_task_instance(spec.app, spec.name) or spec.task_files:
             return await self._deploy_task(view, spec)
         try:
             return await self._deploy(view, spec, copy_files=True)

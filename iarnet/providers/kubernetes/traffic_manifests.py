@@ -17,6 +17,7 @@ from iarnet.providers.kubernetes.names import (
     ADDRESS_INDEX_LABEL,
     ADMITTED_LABEL,
     GATEWAY_LABEL,
+    KIND_LABEL,
     SEED_ANNOTATION,
     TRAFFIC_LABEL,
     KubernetesNames,
@@ -95,7 +96,10 @@ class TrafficManifests:
                 kinds.SERVICE,
                 host,
                 component,
-                spec={"clusterIP": "None", "selector": self._names.selector(self._app, component)},
+                spec={
+                    "clusterIP": "None",
+                    "selector": self._names.selector(self._app, component) | {ADMITTED_LABEL: "true"},
+                },
             )
             for host, component in sorted(hosts.items())
         ]
@@ -187,7 +191,11 @@ class TrafficManifests:
                 self._names.app_object(self._app, component),
                 component,
                 spec={
-                    "selector": {"matchLabels": self._names.selector(self._app, component)},
+                    "selector": {
+                        "matchLabels": self._names.selector(self._app, component),
+                        # A Job has no scale, so with one of its pods the budget would allow no eviction.
+                        "matchExpressions": [{"key": KIND_LABEL, "operator": "NotIn", "values": ["job"]}],
+                    },
                     "maxUnavailable": 1,
                     "unhealthyPodEvictionPolicy": "AlwaysAllow",  # or a crashing pod would block the drain forever
                 },

@@ -36,18 +36,18 @@ class Shop:
         self.service = JobService(self.tasks)
         self.start = self.clock.now
 
-    async def deploy(self, is_cluster: bool = False, **fields: Any) -> Job:
+    async def deploy(self, component: dict[str, Any] = {}, **fields: Any) -> Job:
         state = provider_state(self.clock)
-        capacity, info = Capacity(total=ROOM, used=Resources(), available=ROOM), state.info
-        capabilities = info.capabilities.model_copy(update={"native_services": is_cluster})
-        changes = {"capacity": capacity, "info": info.model_copy(update={"capabilities": capabilities})}
+        capacity = Capacity(total=ROOM, used=Resources(), available=ROOM)
+        changes = {"capacity": capacity, "info": state.info.model_copy(update={"type": "kubernetes"})}
         await self.store.providers.save_state(state.model_copy(update=changes))
         await self.store.apps.create("shop", GIT)
         await self.store.deployments.begin(begin_input())
         schedule = JobSchedule(name="report", cron="* * * * *", command=("report",), **fields)
-        web = Component(name="web", kind="web", image="nginx", schedules=(schedule,))
+        web = Component(name="web", kind="web", image="nginx", schedules=(schedule,), **component)
         await self.store.revisions.save(revision(self.clock.now, components=(web,), edges=()))
-        await self.store.instances.record_intent(spec(resources=Resources(memory_bytes=64 * MIB)), "box")
+        if web.replicas:
+            await self.store.instances.record_intent(spec(resources=Resources(memory_bytes=64 * MIB)), "box")
         await self.store.apps.set_running("shop", 1, COMMIT, 1)
         (job,) = await self.service.reconcile()
         return job
@@ -137,11 +137,11 @@ async def test_ticks_during_a_pause_or_a_stop_never_run(shop: Shop) -> None:
     assert [run.state for run in await shop.store.jobs.list_runs("shop")] == ["queued", "stopped"]
 
 
-async def test_job_in_a_cluster_fails_visibly(shop: Shop) -> None:
-    job = await shop.deploy(is_cluster=True)
+async def test_job_that_no_provider_can_run_fails_visibly(shop: Shop) -> None:
+    job = await shop.deploy({"replicas": 0, "user": "reporter"})
     assert await shop.tick() == []
     assert await shop.list_events() == ["job.failed"]
-    assert "not supported" in (await shop.store.jobs.list_states())[0].problem
+    assert "runs as the user reporter" in (await shop.store.jobs.list_states())[0].problem
     with pytest.raises(ProviderRefused):
         await shop.service.trigger(job, "alice")
 
