@@ -5,6 +5,7 @@ from contextlib import suppress
 
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
+from iarnet.errors import NotReady
 from iarnet.providers.base import ByteStream
 from iarnet.providers.port_relay import relay_connection
 from iarnet.runtime.exec_protocol import CLOSE, STDOUT, encode_exec_frame
@@ -36,7 +37,11 @@ class _ClientStream:
 
 
 async def relay_tcp_connection(socket: WebSocket, server: ByteStream) -> None:
-    """Copy both directions until the server has sent everything or the client is gone, and close the socket."""
+    """Copy both directions until the server has sent everything or the client is gone, and close the socket.
+
+    Raises:
+        NotReady: The server has refused the connection. The socket is still open.
+    """
     client = _ClientStream(socket)
     work = [asyncio.create_task(relay_connection(client, server)), asyncio.create_task(client.wait_for_disconnect())]
     try:
@@ -44,6 +49,8 @@ async def relay_tcp_connection(socket: WebSocket, server: ByteStream) -> None:
     finally:
         for each in work:
             each.cancel()
-        await asyncio.gather(*work, return_exceptions=True)
+        refusal, _ = await asyncio.gather(*work, return_exceptions=True)
+    if isinstance(refusal, NotReady):
+        raise refusal
     with suppress(WebSocketDisconnect, RuntimeError):  # the client has closed it first
         await client.close_send()

@@ -34,7 +34,7 @@ async def load_devices(context: ApiContext, projects: ProjectFilter) -> DeviceLi
             free_millis=free_resources(state).gpu_millis if state.status == "active" else 0,
         )
         for state in states
-        if state.capacity.total.gpu_millis and not state.capacity.devices
+        if state.capacity.total.gpu_millis and all(device.kind != GPU for device in state.capacity.devices)
     ]
     return DeviceList(devices=listed, counted=counted)
 

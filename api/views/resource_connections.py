@@ -7,7 +7,7 @@ from iarnet.data.resource_types.templates import render_binding_env
 from iarnet.errors import Conflict, IarnetError
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.resource_type import RESOURCE_COMPONENT
-from iarnet.providers.capabilities import require_native_services
+from iarnet.providers.capabilities import require_port_forwarding
 from iarnet.traffic.firewall.status import load_app_firewall
 
 _MASK = "********"
@@ -57,12 +57,7 @@ async def read_password(context: ApiContext, resource: ManagedResource) -> str:
 def _build_forward_command(context: ApiContext, name: str, provider_id: str, ports: str) -> tuple[str, ...]:
     """Return the command that forwards `LOCAL:REMOTE`, or nothing if the provider is unavailable or has none."""
     try:
-        provider = context.providers.get(provider_id)
-        if provider.info.capabilities.port_forwarding:
-            return ("iarnet", "apps", "port-forward", "-a", name, RESOURCE_COMPONENT, ports)
-        service, namespace, _ = (
-            require_native_services(provider).get_service_host(name, RESOURCE_COMPONENT).split(".")
-        )
+        require_port_forwarding(context.providers.get(provider_id))
     except IarnetError:
         return ()
-    return ("kubectl", "port-forward", "--namespace", namespace, f"service/{service}", ports)
+    return ("iarnet", "apps", "port-forward", "-a", name, RESOURCE_COMPONENT, ports)

@@ -8,6 +8,7 @@ from pydantic import AfterValidator, Field, model_validator
 from iarnet.config.quantities import Seconds
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
+from iarnet.models.devices import GPU, MAX_DEVICE_KINDS, DeviceKind
 from iarnet.models.registry import validate_registry_prefix
 
 # The syntax of names and labels: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
@@ -36,6 +37,9 @@ _Namespace = Annotated[
 _Name = Annotated[str, _require_match(_DNS_SUBDOMAIN, _NAME_RULE)]
 _OptionalName = Annotated[str, _require_match(f"({_DNS_SUBDOMAIN})?", _NAME_RULE)]
 _LabelKey = Annotated[str, _require_match(_LABEL_KEY, "must be a label key such as kubernetes.io/arch")]
+_ExtendedResource = Annotated[
+    str, _require_match(f"{_DNS_SUBDOMAIN}/{_LABEL_VALUE}", "must be an extended resource such as example.com/fpga")
+]
 _LabelValue = Annotated[str, _require_match(f"({_LABEL_VALUE})?", "must be a label value such as ssd")]
 _Toleration = Annotated[str, _require_match(_TOLERATION.pattern, "must look like KEY[=VALUE][:NoSchedule]")]
 _Size = Annotated[str, _require_match(r"[1-9][0-9]{0,5}[MGT]i", "must be a size such as 20Gi")]
@@ -79,6 +83,11 @@ class KubernetesOptions(Value):
         default=(), description="existing Secrets in the namespace with which the cluster pulls images"
     )
     gpu_resource: _LabelKey = Field(default="nvidia.com/gpu", description="extended resource that stands for a GPU")
+    device_resources: dict[DeviceKind, _ExtendedResource] = Field(
+        default={},
+        max_length=MAX_DEVICE_KINDS,
+        description="extended resource that stands for each other kind of device, such as `fpga`",
+    )
     service_type: Literal["NodePort", "LoadBalancer"] = Field(
         default="NodePort", description="type of the Services that publish ports: `NodePort` or `LoadBalancer`"
     )
@@ -114,6 +123,13 @@ class KubernetesOptions(Value):
     def _reject_unreachable_issuer(self) -> Self:
         if self.cert_manager_issuer.startswith("Issuer/") and self.namespace_per_app:
             raise ValueError("cert_manager_issuer must be a ClusterIssuer: namespace_per_app creates new namespaces")
+        return self
+
+    @model_validator(mode="after")
+    def _reject_ambiguous_devices(self) -> Self:
+        resources = [self.gpu_resource, *self.device_resources.values()]
+        if GPU in self.device_resources or len(set(resources)) < len(resources):
+            raise ValueError("device_resources needs a different resource for each kind; GPUs have gpu_resource")
         return self
 
     @property

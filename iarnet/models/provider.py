@@ -49,6 +49,7 @@ class ProviderCapabilities(Value):
         task_files: It implements `TaskFiles`.
         written_files: It implements `WrittenFiles`.
         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
+        usage: It measures the CPU and memory usage of instances.
         publish_ports: It implements `HostPorts`.
         image_store: It implements `ImageStore`.
         image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)

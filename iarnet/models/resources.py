@@ -78,7 +78,7 @@ class Capacity(Value):
         machines: The machines of a cluster, if the provider can see them.
         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
             to the platform unless a limit is configured.
-        devices: The devices that the ledger grants one by one. A cluster lists none: it only counts its GPUs.
+        devices: The devices that the ledger grants one by one. A cluster only counts its GPUs.
         counts_memory_limits: The platform counts memory limits against a quota, so a limit must equal its request.
     """
 

@@ -77,7 +77,7 @@ def describe_port_changes(components: Iterable[Component], host_ports: Mapping[s
             elif key not in host_ports:
                 notes.append(
                     f"{WARNING_PREFIX}{name}: port {key.split('/')[1]} is not published, because a cluster cannot "
-                    "limit a port to one host address; use `kubectl port-forward` to reach it"
+                    "limit a port to one host address; use `iarnet apps port-forward` to reach it"
                 )
             elif wanted and wanted != host_ports[key]:
                 notes.append(f"{name}: port {wanted} is not available as a node port; published on {host_ports[key]}")

@@ -553,7 +553,8 @@ class PortForwarding(Protocol):
         Raises:
             NotFound: The instance doesn't exist.
             Conflict: The instance is not running.
-            NotReady: The connection was refused. A provider that cannot tell yields a stream that ends at once.
+            NotReady: The connection was refused. A provider that learns it later yields a stream whose `receive`
+                raises this, or that ends at once.
         """
         ...
 

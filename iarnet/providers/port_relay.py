@@ -4,7 +4,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 
-from iarnet.errors import IarnetError
+from iarnet.errors import IarnetError, NotReady
 from iarnet.providers.base import ByteStream
 
 _CHUNK_BYTES = 256 * 1024
@@ -31,10 +31,13 @@ class SocketStream:
         return await self.reader.read(_CHUNK_BYTES) or None
 
 
-async def relay_connection(client: ByteStream, server: ByteStream) -> None:
+async def relay_connection(client: ByteStream, server: ByteStream) -> NotReady | None:
     """Copy both directions until the server has sent everything, or either side has failed. Never raises.
 
     A client that has finished sending still gets the response.
+
+    Returns:
+        The error of a server that turned out to refuse the connection.
     """
     download, upload = asyncio.create_task(_download(server, client)), asyncio.create_task(_upload(client, server))
     try:
@@ -42,7 +45,8 @@ async def relay_connection(client: ByteStream, server: ByteStream) -> None:
     finally:
         download.cancel()
         upload.cancel()
-        await asyncio.gather(download, upload, return_exceptions=True)
+        ending, _ = await asyncio.gather(download, upload, return_exceptions=True)
+    return ending if isinstance(ending, NotReady) else None
 
 
 async def _download(server: ByteStream, client: ByteStream) -> None:

@@ -17,6 +17,7 @@ from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.base import Provider
+from iarnet.providers.capabilities import require_native_services
 from iarnet.scheduling.placement.aliases import list_provider_aliases
 from iarnet.scheduling.placement.filters import filter_by_capabilities, filter_by_registry
 from iarnet.scheduling.queue.task_lifecycle import request_stop
@@ -52,6 +53,11 @@ class JobContainers:
         if target.provider_id != provider.info.id:
             raise StaleEpoch(f"{target.spec.component} has moved to {target.provider_id}.", where=provider.info.id)
         spec = build_job_instance(task, target.spec, await self.store.jobs.get_command(task.id) or ())
+        # A component without replicas has no stored spec, which would already have the addresses of its resources.
+        if revision := await self.store.revisions.get(spec.app, spec.revision):
+            is_native = provider.info.capabilities.native_services
+            get_host = require_native_services(provider).get_service_host if is_native else None
+            spec = insert_addresses(spec, map_addresses(revision, get_host))
         if self.prepare_start:
             await self.prepare_start(provider, spec)
         return spec
@@ -252,7 +258,7 @@ async def _derive_target(
         raise Conflict(f"{component.name} has volumes, but no instance.", where=component.name, hint=hint)
     if not used and (revision.bindings or await store.firewall.list_rules(app.name)):
         raise Conflict(f"{app.name} has firewall rules or bindings, but no instance.", where=app.name, hint=hint)
-    return JobTarget(provider_id, insert_addresses(spec, map_addresses(revision)))
+    return JobTarget(provider_id, spec)
 
 
 def _explain_missing_instance(app: App, revision: Revision | None, component: str) -> IarnetError:

@@ -113,31 +113,42 @@ class SmokeTester:
 
     async def _visit(self, component: Component, instance: Instance, ports: Sequence[PublishedPort]) -> list[Fetched]:
         """Request the pages of a component that has an address. Raises `httpx.RequestError` if it is out of reach."""
-        if (site := await self._locate(component, instance, ports)) is None:
-            return []
-        url, connect = site
         timeout_s = _RESPONSE_TIMEOUT_S if speaks_http(component) else _UNKNOWN_PROTOCOL_TIMEOUT_S
         sign_in_path = _SIGN_IN_PATHS.get(component.framework or "", "/login")
-        pages = await visit_site(SingleServerTransport(connect, timeout_s=timeout_s), url, sign_in_path=sign_in_path)
-        error = pages[0].error
+        pages: list[Fetched] = []
+        for url, connect in await self._locate(component, instance, ports):
+            transport = SingleServerTransport(connect, timeout_s=timeout_s)
+            pages = await visit_site(transport, url, sign_in_path=sign_in_path)
+            if not isinstance(pages[0].error, httpx.ConnectError):
+                break
+        error = pages[0].error if pages else None
         if error and speaks_http(component) and not isinstance(error, httpx.TimeoutException):
             raise error
         return pages
 
     async def _locate(
         self, component: Component, instance: Instance, ports: Sequence[PublishedPort]
-    ) -> tuple[str, Connector] | None:
-        """Return the URL that a component's users have, and a way to its new instance."""
+    ) -> list[tuple[str, Connector]]:
+        """Return the URL that a component's users have with each way to its new instance, the best one first."""
         http = [each for each in component.ports if each.protocol == "http"]
         urls = https_urls_by_port(component, await self._store.domains.list(instance.app), self._https_port)
         published = next((each for each in ports if each.component == component.name), None)
         provider = self._providers.get(instance.provider_id)
+        sites: list[tuple[str, Connector]] = []
         for port in http if provider.info.capabilities.port_forwarding else ():
             if url := urls.get(port.port) or (published.url if published and port.publish != "no" else ""):
                 # Unlike the gateway, this leads to the new revision in a rollout, and past NAT and firewall rules.
-                return url, partial(require_port_forwarding(provider).connect, instance.name, port.port)
-        if not (http and published and published.provider):
-            return None
-        if published.provider.node_id:  # a peer chooses its own address, which could lead these requests anywhere
+                sites.append((url, partial(require_port_forwarding(provider).connect, instance.name, port.port)))
+                break
+        # A cluster may deny forwarding, which also misses a server that listens only on its pod's address.
+        if not (http and published and published.provider) or (
+            sites and not provider.info.capabilities.native_services
+        ):
+            return sites
+        # A peer chooses its own address, which could lead these requests anywhere.
+        if not published.provider.node_id:
+            host = published.host_ip or published.provider.host
+            sites.append((published.url, partial(connect_address, host, published.port)))
+        if not sites:
             raise ProviderRefused(f"{instance.provider_id} cannot forward ports.")
-        return published.url, partial(connect_address, published.host_ip or published.provider.host, published.port)
+        return sites

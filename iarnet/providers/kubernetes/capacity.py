@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderRefused
+from iarnet.models.devices import MAX_DEVICES, MAX_MODEL_LENGTH, Device
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import Capacity, MachineCapacity, ResourceKind, Resources
 from iarnet.providers.kubernetes.cluster import Cluster, get_condition
@@ -39,7 +40,9 @@ class CapacityReader:
             pods = await self._list_if_allowed(POD, None, _UNFINISHED)
             if pods is None and namespace:
                 pods = await self._list_if_allowed(POD, namespace, _UNFINISHED)
-            capacity = self._sum_up(nodes, pods or ())
+            foreign = [pod for pod in pods or () if not self._cluster.names.owns(pod)]
+            devices = list_devices(nodes, foreign, options.device_resources)
+            capacity = self._sum_up(nodes, pods or ()).model_copy(update={"devices": devices})
         quotas = await self._list_if_allowed(RESOURCE_QUOTA, namespace) if namespace else None
         return apply_quotas(capacity, quotas or (), options.gpu_resource)
 
@@ -138,6 +141,28 @@ def describe_cluster(info: ProviderInfo, nodes: Sequence[Object] | None, options
     architecture = get_architecture(nodes[0]) if nodes else options.node_selector.get(ARCHITECTURE_LABEL)
     capabilities = info.capabilities.model_copy(update={"gpu": has_gpu})
     return info.model_copy(update={"capabilities": capabilities, "architecture": architecture or info.architecture})
+
+
+def list_devices(
+    nodes: Sequence[Object], foreign_pods: Sequence[Object], resources: Mapping[str, str]
+) -> tuple[Device, ...]:
+    """Return a device for each unit of an extended resource that the nodes have and no other workload requests.
+
+    `resources` names the extended resource of each kind of device. The IDs only let the ledger count: the cluster's
+    scheduler picks the node, and its device plugin the device.
+    """
+    names, devices = {node["metadata"]["name"] for node in nodes}, list[Device]()
+    for kind, resource in sorted(resources.items()):
+        total = sum(parse_amount(node["status"].get("allocatable", {}).get(resource, "0")) for node in nodes)
+        taken = sum(
+            parse_amount(((container.get("resources") or {}).get("requests") or {}).get(resource, "0"))
+            for pod in foreign_pods
+            if pod["spec"].get("nodeName") in names
+            for container in pod["spec"]["containers"]
+        )
+        count = min(total - taken, MAX_DEVICES // len(resources))
+        devices += (Device(id=f"{kind}-{n}", kind=kind, model=resource[:MAX_MODEL_LENGTH]) for n in range(count))
+    return tuple(devices)
 
 
 def get_architecture(node: Object) -> str:

@@ -51,7 +51,7 @@ async def list_missing_permissions(
         denied: list[str] = []
         async with slots:
             try:
-                denied = [v for v in rule.verbs if not failures and not await _is_allowed(client, rule, v, namespace)]
+                denied = [v for v in rule.verbs if not failures and not await is_allowed(client, rule, v, namespace)]
             except IarnetError as error:
                 failures.append(error)
         return MissingPermission(
@@ -67,7 +67,8 @@ async def list_missing_permissions(
     return tuple(permission for permission in reviewed if permission.verbs)
 
 
-async def _is_allowed(client: KubernetesClient, rule: Rule, verb: str, namespace: str) -> bool:
+async def is_allowed(client: KubernetesClient, rule: Rule, verb: str, namespace: str) -> bool:
+    """Return whether the account has one verb of a rule in a namespace, or cluster-wide for ""."""
     resource, _, subresource = rule.resource.partition("/")
     attributes = {
         "group": rule.group,

@@ -44,7 +44,12 @@ RULES = (
     Rule("", "pods/log", ("get",)),
     # A WebSocket upgrade is a GET request, and newer API servers check `create` as well.
     Rule("", "pods/exec", ("get", "create")),
-    Rule("", "pods/portforward", ("get", "create"), feature="the HTTP status in health checks of the path /"),
+    Rule(
+        "",
+        "pods/portforward",
+        ("get", "create"),
+        feature="port forwarding, and the HTTP status in health checks of /",
+    ),
     Rule("", "events", _READ),
     Rule("", "services", _MANAGE),
     Rule("", "secrets", _MANAGE),
@@ -63,6 +68,9 @@ RULES = (
 
 NAMESPACE_RULE = Rule("", "namespaces", _MANAGE, is_cluster_wide=True)
 """The additional rule for `namespace_per_app`, with which all other rules must be cluster-wide too."""
+
+KUBELET_RULE = Rule("", "nodes/proxy", ("get",), is_cluster_wide=True, feature="usage without the Metrics API")
+"""Used if the account has it, but never asked for: it also allows commands in every pod."""
 
 
 def list_rules(options: KubernetesOptions) -> tuple[Rule, ...]:

@@ -57,7 +57,7 @@ def build_pod_template(
         "args": data.args,
         "workingDir": spec.working_dir,
         "env": data.env,
-        "resources": _build_resources(spec, options.gpu_resource),
+        "resources": _build_resources(spec, options),
         "securityContext": _build_container_security(spec),
         "volumeMounts": [
             *(
@@ -168,9 +168,10 @@ def _build_bandwidth_annotations(spec: InstanceSpec) -> dict[str, str]:
     return {f"kubernetes.io/{direction}-bandwidth": str(limit) for direction in ("ingress", "egress") if limit}
 
 
-def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:
+def _build_resources(spec: InstanceSpec, options: KubernetesOptions) -> Object:
     resources = spec.resources
-    fixed = {"memory": resources.memory_bytes, gpu_resource: math.ceil(resources.gpu_millis / 1000)}
+    fixed = {"memory": resources.memory_bytes, options.gpu_resource: math.ceil(resources.gpu_millis / 1000)}
+    fixed |= {options.device_resources[kind]: count for kind, count in spec.device_needs.counts.items()}
     # The storage of a component is the size of its claims.
     fixed["ephemeral-storage"] = resources.storage_bytes if is_task_app(spec.app) else 0
     both = {name: str(amount) for name, amount in fixed.items() if amount}

@@ -10,17 +10,13 @@ from contextlib import suppress
 from iarnet.errors import IarnetError
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import ProbeResult
-from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.controllers import Workload
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.pod_template import get_probe_port, is_probed_by_connection
+from iarnet.providers.kubernetes.port_forwarding import connect_pod
 from iarnet.providers.probe import build_http_request, evaluate_status_line
 
-_PROTOCOL = "v4.channel.k8s.io"
-_DATA_CHANNEL = 0
-# Each channel begins with the number of its port.
-_PORT_BYTES = 2
 _MAX_LINE_BYTES = 4096
 
 
@@ -67,19 +63,10 @@ class PodProber:
 
     async def _read_status_line(self, pod: Object, port: int, path: str) -> bytes:
         """Return the first line of the response, which is empty if the port could not be reached."""
-        metadata = pod["metadata"]
-        received = {_DATA_CHANNEL: b"", _DATA_CHANNEL + 1: b""}
+        received = b""
         with suppress(IarnetError, ConnectionError):
-            async with self._client.open_websocket(
-                kinds.POD.build_path(metadata["namespace"], metadata["name"], "portforward"),
-                action=f"connect to port {port} of pod {metadata['name']}",
-                query=[("ports", str(port))],
-                protocols=[_PROTOCOL],
-            ) as websocket:
-                await websocket.send_bytes(bytes([_DATA_CHANNEL]) + build_http_request(path))
-                while isinstance(message := (await websocket.receive()).data, bytes) and message:
-                    received[message[0]] = received.get(message[0], b"") + message[1:]
-                    data, error = (each[_PORT_BYTES:] for each in list(received.values())[:2])
-                    if error or b"\n" in data or len(data) > _MAX_LINE_BYTES:
-                        break
-        return received[_DATA_CHANNEL][_PORT_BYTES:].partition(b"\n")[0]
+            async with connect_pod(self._client, pod, port) as stream:
+                await stream.send(build_http_request(path))
+                while b"\n" not in received and len(received) <= _MAX_LINE_BYTES and (data := await stream.receive()):
+                    received += data
+        return received.partition(b"\n")[0]

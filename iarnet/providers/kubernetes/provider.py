@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Collection, Sequence
-from contextlib import aclosing, nullcontext, suppress
+from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
 from operator import attrgetter
 from typing import IO
 from weakref import WeakValueDictionary
@@ -30,7 +30,7 @@ from iarnet.models.provider import ProviderCapabilities, ProviderEvent, Provider
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.workload import is_task_instance
-from iarnet.providers.base import ExecSession, ImageSource, SecretReader
+from iarnet.providers.base import ByteStream, ExecSession, ImageSource, SecretReader
 from iarnet.providers.kubernetes import kinds, launcher
 from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, get_architecture
 from iarnet.providers.kubernetes.claims import remove_claim
@@ -46,6 +46,7 @@ from iarnet.providers.kubernetes.logs import stream_logs, stream_task_logs
 from iarnet.providers.kubernetes.namespaces import list_retained_objects, remove_namespace
 from iarnet.providers.kubernetes.permission_check import check_access
 from iarnet.providers.kubernetes.pod_template import check_supported, is_probed_by_connection
+from iarnet.providers.kubernetes.port_forwarding import connect_pod
 from iarnet.providers.kubernetes.probe import PodProber
 from iarnet.providers.kubernetes.readiness import wait_until_ready
 from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_networking
@@ -67,6 +68,7 @@ CAPABILITIES = ProviderCapabilities(
     task_files=True,
     app_networks=False,
     port_inspection=False,
+    port_forwarding=True,
     self_healing=True,
     container_options=POD_CONTAINER_OPTIONS,
 )
@@ -305,6 +307,15 @@ class KubernetesProvider(NativeServicesMixin):
             raise Conflict(f"{name} is not running.", where=name, hint="Wait until the instance has started.")
         return await open_exec_session(self.cluster.client, pod, command, stdin=stdin, tty=tty)
 
+    @asynccontextmanager
+    async def connect(self, name: str, port: int) -> AsyncIterator[ByteStream]:
+        """Connect to a port of the instance's pod through the API server, as `kubectl port-forward` does."""
+        workload = self._require_workload(await watch_workloads(self.cluster), name)
+        if workload.pod is None or workload.instance.state != "running":
+            raise Conflict(f"{name} is not running.", where=name, hint="Wait until the instance has started.")
+        async with connect_pod(self.cluster.client, workload.pod, port) as stream:
+            yield stream
+
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the log of the instance's pod, as `kubectl logs` does. An instance without a pod has none."""
         workload = self._require_workload(await watch_workloads(self.cluster), name)
@@ -316,7 +327,7 @@ class KubernetesProvider(NativeServicesMixin):
                     yield line
 
     async def usage(self, owner: str) -> list[UsageSample]:
-        """Sample the owner's running instances, if the cluster has the Metrics API."""
+        """Sample the owner's running instances, if the Metrics API or the kubelets can be read."""
         return await self._usage.read_usage() if owner == self._owner else []
 
     async def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
@@ -329,6 +340,10 @@ class KubernetesProvider(NativeServicesMixin):
         """Report whether the watches are open, and update `info` with the architecture and GPUs of the nodes."""
         health = await self._health.read_health()
         if health.reachable:
+            if self._usage.source == "unknown":
+                await self._usage.detect_source()
+            capabilities = self.info.capabilities.model_copy(update={"usage": self._usage.source != "none"})
+            self.info = self.info.model_copy(update={"capabilities": capabilities})
             with suppress(IarnetError):
                 nodes = await self._capacity.list_nodes()
                 self.info = describe_cluster(self.info, nodes, self.cluster.options)
@@ -340,6 +355,7 @@ class KubernetesProvider(NativeServicesMixin):
 
     async def check_access(self) -> ProviderHealth:
         """Contact the cluster now, and check every RBAC permission. Never raises."""
+        self._usage.source = "unknown"  # the Metrics API may have been installed
         return await check_access(self.cluster.client, self.cluster.options)
 
     async def aclose(self) -> None:
@@ -489,6 +505,13 @@ class KubernetesProvider(NativeServicesMixin):
                 where=self.info.id,
                 component=spec.component,
                 hint="Use a provider with a GPU, or correct the options `gpu_resource` and `tolerations`.",
+            )
+        if unmapped := sorted(spec.device_needs.counts.keys() - self.cluster.options.device_resources.keys()):
+            raise ProviderRefused(
+                f"{spec.component} requires a device of the kind {unmapped[0]}, which {self.info.id} does not have.",
+                where=self.info.id,
+                component=spec.component,
+                hint="Use another provider, or name its extended resource in the option `device_resources`.",
             )
         check_supported(spec)
 

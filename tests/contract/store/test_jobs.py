@@ -1,6 +1,7 @@
 """Ticks, overlap policies and run history, with the real service on a store whose queue is not dispatched."""
 
 import asyncio
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
@@ -36,7 +37,7 @@ class Shop:
         self.service = JobService(self.tasks)
         self.start = self.clock.now
 
-    async def deploy(self, component: dict[str, Any] = {}, **fields: Any) -> Job:
+    async def deploy(self, component: Mapping[str, Any] = {}, **fields: Any) -> Job:
         state = provider_state(self.clock)
         capacity = Capacity(total=ROOM, used=Resources(), available=ROOM)
         changes = {"capacity": capacity, "info": state.info.model_copy(update={"type": "kubernetes"})}

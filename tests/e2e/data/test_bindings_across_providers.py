@@ -72,7 +72,7 @@ def test_client_reaches_its_resource_from_every_provider(
     hub.ok("apps", "move", "-a", "safe", "server", "--to=other")
     assert_connected()
     assert (hub.instances("caller"), run_script('echo "$VAULT_URL"')) == (instances, url)
-    assert read_connection()["forward_command"][0] == ("iarnet" if kind == "peer" else "kubectl")
+    assert read_connection()["forward_command"][0] == "iarnet"
     assert hub.ok("resources", "connect", "safe").out == "ok\n"
 
     hub.ok("deploy", "caller", "--set=web.placement.provider=local-docker")

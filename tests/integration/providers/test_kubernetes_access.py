@@ -11,13 +11,17 @@ import pytest
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.config.settings import Settings
+from iarnet.errors import ProviderRefused
 from iarnet.models.provider import ProviderRegistration
 from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.kubernetes.client import KubernetesClient
+from iarnet.providers.kubernetes.cluster import Cluster
 from iarnet.providers.kubernetes.credentials import ServiceAccount, TrustedKubeconfig
 from iarnet.providers.kubernetes.kubeconfig import parse_kubeconfig
 from iarnet.providers.kubernetes.permission_check import check_access
 from iarnet.providers.kubernetes.permissions import RULES, Rule
+from iarnet.providers.kubernetes.port_forwarding import connect_pod
+from iarnet.providers.kubernetes.usage import UsageReader
 from iarnet.providers.registry import registered_provider_info
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
@@ -94,3 +98,17 @@ async def test_registers_the_service_account_of_the_pod(kube: KubernetesCluster,
     info = registered_provider_info(registration, "here")
     async with aclosing(await clusters.create_registered(info, registration, tmp_path)) as provider:
         assert (await check_provider_access(provider)).reachable
+
+
+@pytest.mark.slow
+async def test_account_without_optional_permissions_has_no_forwarding_and_no_usage(kube: KubernetesCluster) -> None:
+    namespace = kube.create_namespace()
+    account = kube.create_service_account(namespace, rules=to_manifests(rule for rule in RULES if not rule.feature))
+    client = KubernetesClient("lab", TrustedKubeconfig(account.kubeconfig).load_configuration)
+    async with aclosing(Cluster(client, "here", KubernetesOptions(namespace=namespace))) as cluster:
+        with pytest.raises(ProviderRefused, match="pods/portforward") as refused:
+            async with connect_pod(client, {"metadata": {"namespace": namespace, "name": "web"}}, 80):
+                pass
+        assert "iarnet providers test lab" in refused.value.hint
+        await (usage := UsageReader(cluster)).detect_source()
+        assert usage.source == "none"

@@ -4,9 +4,10 @@ from typing import Any
 
 import pytest
 
+from iarnet.models.devices import MAX_DEVICES
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, sum_pod_requests
+from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, list_devices, sum_pod_requests
 from iarnet.providers.kubernetes.kinds import NODE, POD, POD_METRICS, RESOURCE_QUOTA, Object
 from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
 from iarnet.providers.kubernetes.usage import UsageReader
@@ -144,6 +145,18 @@ async def test_without_nodes_only_quotas_are_known(api_server: FakeApiServer) ->
     assert capacity.unknown == ("cpu_millis", "gpu_millis", "storage_bytes")
 
 
+def test_devices_are_the_extended_resources_that_others_leave() -> None:
+    nodes, fpga = [node("a"), node("b")], "example.com/fpga"
+    nodes[0]["status"]["allocatable"][fpga] = "3"
+    others = [pod("placed", "a"), pod("pending", ""), pod("elsewhere", "cordoned")]
+    for each in others:
+        each["spec"]["containers"][0]["resources"]["requests"][fpga] = "1"
+    devices = list_devices(nodes, others, {"fpga": fpga, "tpu": "example.com/tpu"})
+    assert [(each.id, each.kind, each.model) for each in devices] == [(f"fpga-{n}", "fpga", fpga) for n in (0, 1)]
+    nodes[1]["status"]["allocatable"][fpga] = "1k"
+    assert len(list_devices(nodes, others, {"fpga": fpga})) == MAX_DEVICES
+
+
 async def test_usage_comes_from_the_metrics_api(api_server: FakeApiServer) -> None:
     api_server.failures.clear()
     async with api_server.connect() as cluster:
@@ -174,3 +187,7 @@ async def test_missing_features_are_tried_again_when_pods_change(api_server: Fak
             for _ in range(3):
                 assert (await usage.read_usage(), await capacity.list_nodes()) == ([], None)
             assert (api_server.count("list", METRICS), api_server.count("list", "nodes")) == (count, count)
+        assert usage.source == "none"
+        api_server.failures.pop(("list", METRICS))
+        await usage.detect_source()
+        assert str(usage.source) == "metrics-api"

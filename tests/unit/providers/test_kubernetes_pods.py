@@ -14,7 +14,7 @@ from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.kubernetes.controllers import Workload, build_controller, read_identity
 from iarnet.providers.kubernetes.events import list_transitions
 from iarnet.providers.kubernetes.names import KubernetesNames, is_label_value, is_service_name
-from iarnet.providers.kubernetes.pod_template import _build_probes, check_supported
+from iarnet.providers.kubernetes.pod_template import _build_affinity, _build_probes, check_supported
 
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",
@@ -41,6 +41,15 @@ def build_workload(state: dict[str, Any], *, restarts: int = 0, uid: str = "pod"
     identity = read_identity(controller, "cluster")
     assert identity
     return Workload(identity, controller, [pod])
+
+
+def test_run_of_a_job_is_never_repeated_and_stays_with_the_image_volumes_of_its_instance() -> None:
+    names = KubernetesNames("me")
+    run = SPEC.model_copy(update={"name": "iarnet-job-0123456789ab-1", "kind": "job"})
+    assert "podFailurePolicy" not in build_controller(run, {}, (), names)["spec"]
+    [term] = _build_affinity(run, names, ["web/0"])["podAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert [*term["labelSelector"]["matchLabels"]] == [names.volume_label("shop", "web/0")]
+    assert "podAffinity" not in _build_affinity(SPEC, names, ["web/0"])
 
 
 @given(owner=st.text(min_size=1), first=st.text(), second=st.text())
