@@ -84,6 +84,7 @@ nav:
           - how-to/share-gpus.md
           - how-to/claim-gpus.md
           - how-to/reserve-capacity.md
+          - how-to/add-cloud-machines.md
       - Store data:
           - how-to/create-a-database.md
           - how-to/register-an-existing-database.md

@@ -24,6 +24,7 @@ WATCH_WORKFLOW_TYPES = (
     "CertificateWatch",
     "Gossip",
     "Lease",
+    "CloudMachine",
     "SwarmGroup",
     "Rollout",
 )

@@ -7,6 +7,7 @@ from workflows.backup_node import BackupNode
 from workflows.bind_resource import BindResource
 from workflows.certificate_watch import CertificateWatch
 from workflows.change_password import ChangePassword
+from workflows.cloud_machine import CloudMachine
 from workflows.copy_data import CopyData
 from workflows.delete_app import DeleteApp
 from workflows.delete_resource import DeleteResource
@@ -68,6 +69,7 @@ WORKFLOWS = (
     Prune,
     Gossip,
     Lease,
+    CloudMachine,
     SwarmGroup,
     RunTask,
     GpuClaim,

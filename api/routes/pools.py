@@ -1,19 +1,16 @@
 """Routes that create, list, change and delete pools."""
 
-from collections.abc import Sequence
 from typing import Annotated
 
 from fastapi import APIRouter, Body, Response
 
-from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.schemas.pools import CreatePoolBody, PoolBody, PoolList, PoolStatus
-from api.views.pools import describe_pool, list_pool_apps, resolve_pool
-from iarnet.errors import AlreadyExists, Conflict, NotFound
+from api.views.pools import check_cloud, describe_pools, list_pool_apps, require_no_instances, resolve_pool
+from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import ComponentName
-from iarnet.models.pool import Pool
 
 router = APIRouter(prefix="/api/v1/pools", tags=["pools"])
 
@@ -25,7 +22,7 @@ _EXAMPLE = {"description": "Machines for training", "nodes": ["rack-1", "rack-2"
 @router.get("", operation_id="listPools", summary="List pools", responses=error_responses(), dependencies=_READ)
 async def list_pools(context: ContextDep) -> PoolList:
     """Return all pools with their summed capacity, ordered by name."""
-    return PoolList(pools=await _describe(context, await context.store.pools.list_pools()))
+    return PoolList(pools=await describe_pools(context, await context.store.pools.list_pools()))
 
 
 @router.post(
@@ -33,7 +30,7 @@ async def list_pools(context: ContextDep) -> PoolList:
     operation_id="createPool",
     summary="Create a pool",
     status_code=201,
-    responses=error_responses(NotFound, AlreadyExists, Conflict),
+    responses=error_responses(NotFound, AlreadyExists, Conflict, ProviderRefused, ProviderUnavailable),
     dependencies=_MANAGE,
 )
 async def create_pool(
@@ -42,11 +39,12 @@ async def create_pool(
     principal: PrincipalDep,
     response: Response,
 ) -> PoolStatus:
-    """Create a pool from nodes and providers that this node knows."""
+    """Create a pool from nodes and providers that this node knows, or from machines that it creates on demand."""
     pool = await resolve_pool(context, body.name, body, principal.name)
-    await context.store.pools.create(pool)
+    async with check_cloud(context, principal, pool) as pool:
+        await context.store.pools.create(pool)
     response.headers["Location"] = f"{router.prefix}/{pool.name}"
-    return (await _describe(context, [pool]))[0]
+    return (await describe_pools(context, [pool]))[0]
 
 
 @router.get(
@@ -54,14 +52,14 @@ async def create_pool(
 )
 async def get_pool(pool: ComponentName, context: ContextDep) -> PoolStatus:
     """Return a pool with its providers and their summed capacity."""
-    return (await _describe(context, [await context.store.pools.get(pool)]))[0]
+    return (await describe_pools(context, [await context.store.pools.get(pool)]))[0]
 
 
 @router.put(
     "/{pool}",
     operation_id="updatePool",
     summary="Change a pool",
-    responses=error_responses(NotFound, Conflict),
+    responses=error_responses(NotFound, Conflict, ProviderRefused, ProviderUnavailable),
     dependencies=_MANAGE,
 )
 async def update_pool(
@@ -70,10 +68,12 @@ async def update_pool(
     context: ContextDep,
     principal: PrincipalDep,
 ) -> PoolStatus:
-    """Replace a pool's description and members. What already runs is not moved."""
-    changed = await resolve_pool(context, pool, body, principal.name, await context.store.pools.get(pool))
-    await context.store.pools.replace(changed)
-    return (await _describe(context, [changed]))[0]
+    """Replace a pool's description, members and cloud settings. What already runs is not moved."""
+    previous = await context.store.pools.get(pool)
+    changed = await resolve_pool(context, pool, body, principal.name, previous)
+    async with check_cloud(context, principal, changed, previous) as changed:
+        await context.store.pools.replace(changed)
+    return await get_pool(pool, context)
 
 
 @router.delete(
@@ -85,8 +85,8 @@ async def update_pool(
     dependencies=_MANAGE,
 )
 async def delete_pool(pool: ComponentName, context: ContextDep) -> None:
-    """Delete a pool, unless an application or an unfinished task, claim or allocation names it."""
-    await context.store.pools.get(pool)
+    """Delete a pool, unless it has machines, or an application or unfinished work names it."""
+    await require_no_instances(context, await context.store.pools.get(pool))
     if users := await list_pool_apps(context.store, pool):
         app, component = users[0]
         raise Conflict(
@@ -95,8 +95,3 @@ async def delete_pool(pool: ComponentName, context: ContextDep) -> None:
             hint=f"Run `iarnet deploy {app} --set {component}.placement.pool=any` first.",
         )
     await context.store.pools.delete(pool)
-
-
-async def _describe(context: ApiContext, pools: Sequence[Pool]) -> list[PoolStatus]:
-    states = await context.store.providers.list_states()
-    return [describe_pool(pool, states) for pool in pools]

@@ -1,11 +1,13 @@
 """Request and response bodies of the routes for pools."""
 
+from decimal import Decimal
 from typing import Annotated
 
 from pydantic import Field, StringConstraints
 
 from api.schemas.requests import NameOrTitle
 from iarnet.models.base import Value
+from iarnet.models.cloud import CloudSettings
 from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderStatus
 from iarnet.models.resources import Resources
@@ -14,11 +16,15 @@ _Reference = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f]+$", max_le
 
 
 class PoolBody(Value):
-    """The members of a pool. `nodes` are names or IDs, and `providers` are IDs. At least one member is required."""
+    """The members of a pool. `nodes` are names or IDs, and `providers` are IDs.
+
+    A pool needs a member, or `cloud`. Only an administrator may set, change or remove `cloud`.
+    """
 
     description: Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f]*$", max_length=200)] = ""
     nodes: tuple[_Reference, ...] = Field(default=(), max_length=1000)
     providers: tuple[_Reference, ...] = Field(default=(), max_length=1000)
+    cloud: CloudSettings | None = None
 
 
 class CreatePoolBody(PoolBody):
@@ -44,12 +50,14 @@ class PoolStatus(Pool):
     Attributes:
         missing: The nodes and providers of the pool that currently offer nothing to this node.
         total_resources: The sum over the counted members. A peer counts with the share that it offers.
+        monthly_cost: What its machines have cost in this calendar month (UTC), including destroyed ones.
     """
 
     members: tuple[PoolMember, ...]
     missing: tuple[str, ...]
     total_resources: Resources
     free_resources: Resources
+    monthly_cost: Decimal = Field(examples=["12.500000"])
 
 
 class PoolList(Value):

@@ -17,7 +17,7 @@ _MAX_NAMED_TASKS = 5
 async def find_secret_references(store: Store, secret: str, projects: ProjectFilter = None) -> list[str]:
     """Describe each reference to a stored name in some projects, such as `shop/web as API_KEY`.
 
-    This covers workloads, Git sources, provider registrations and backup targets.
+    This covers workloads, Git sources, provider registrations, pools and backup targets.
     """
     apps = [app for app in await store.apps.list(projects) if app.git.credential]
     return [
@@ -28,6 +28,7 @@ async def find_secret_references(store: Store, secret: str, projects: ProjectFil
             if credential_secret_name(a.git.credential or "") == secret
         ),
         *_provider_references(await store.providers.list_registrations(), secret),
+        *(f"pool {p.name}" for p in await store.pools.list_pools() if p.cloud and p.cloud.credential == secret),
         *(f"backup target {each.name}" for each in await find_backup_targets(store, secret)),
     ]
 

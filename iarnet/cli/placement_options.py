@@ -28,10 +28,10 @@ def require_policy(name: str, where: str) -> str:
     return name
 
 
-def require_price(price: float) -> float:
-    """Return the value of `--max-price`, or raise `InvalidInput`. JSON has no infinity."""
+def require_price(price: float, where: str = "--max-price") -> float:
+    """Return the value of an option, or raise `InvalidInput`. JSON has no infinity."""
     if not 0 <= price < inf:
-        raise InvalidInput(f"{price:g} is not a price.", where="--max-price", hint="Use a number such as 0.25.")
+        raise InvalidInput(f"{price:g} is not a price.", where=where, hint="Use a number such as 0.25.")
     return price
 
 

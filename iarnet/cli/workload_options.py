@@ -1,10 +1,7 @@
 """The options that `iarnet run` and `iarnet claims create` share: limits, environment and placement."""
 
-import inspect
-from collections.abc import Callable
 from dataclasses import dataclass
-from functools import wraps
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -21,7 +18,7 @@ _Texts = list[str] | None
 
 @dataclass(frozen=True, kw_only=True)
 class WorkloadOptions:
-    """Each field is an option of the commands that are decorated with `expand_workload_options`."""
+    """Each field is an option of the commands that are decorated with `expand_options`."""
 
     name: Annotated[_Text, typer.Option("--name", metavar="NAME", help="Name to show in listings.")] = None
     cpu: Annotated[_Text, typer.Option(metavar="CORES", help="CPU limit, such as 0.5. Defaults to 1.")] = None
@@ -123,24 +120,6 @@ class WorkloadOptions:
             parse_quantity_options(bandwidth=self.bandwidth),
             {"devices": devices if any(devices.values()) else None},
         )
-
-
-def expand_workload_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Replace a command's keyword parameter `workload` with the fields of `WorkloadOptions`.
-
-    Typer has no option groups. It reads the options of a command from its signature.
-    """
-    shared, own = inspect.signature(WorkloadOptions).parameters, inspect.signature(command).parameters
-
-    @wraps(command)
-    def run_command(**arguments: Any) -> None:
-        workload = WorkloadOptions(**{name: arguments.pop(name) for name in shared})
-        command(**arguments, workload=workload)
-
-    parameters = [each for name in own for each in (shared.values() if name == "workload" else [own[name]])]
-    run_command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
-    run_command.__annotations__ = {each.name: each.annotation for each in parameters}
-    return run_command
 
 
 def parse_device_counts(options: list[str] | None) -> dict[str, int]:

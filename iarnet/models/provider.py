@@ -36,6 +36,9 @@ LOCAL_VM_ID = "local-vm"
 LOCAL_CLUSTER_ID = "local-kubernetes"
 """ID of the Kubernetes provider for the node's own cluster."""
 
+MACHINE_POOL_LABEL = "cloud-pool"
+"""The label of a cloud machine's provider that names the pool which has created it."""
+
 _Port = Annotated[int, Field(ge=1, le=65535)]
 
 
@@ -191,6 +194,11 @@ class ProviderInfo(Value):
     def runs_containers(self) -> bool:
         """Whether applications can run on it."""
         return "container" in self.capabilities.workloads
+
+    @property
+    def is_cloud_machine(self) -> bool:
+        """Whether a pool has created it. It is not lent to peers, whose work would keep it running."""
+        return MACHINE_POOL_LABEL in self.labels
 
     @property
     def is_remote_engine(self) -> bool:

@@ -6,6 +6,7 @@ from iarnet.models.base import Value
 from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
 from iarnet.models.explanation import PlacementDecision
 from iarnet.models.lease import Lease
+from iarnet.models.pool import Pool
 from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
 from iarnet.models.quota import QuotaAccount
@@ -57,6 +58,7 @@ class QueueSnapshot(Value):
         nominations: The peer's provider whose owner is preempting for a queued task, by task ID.
         deferred: The reason for each queued task that must wait for its turn in a group, by task ID.
         accounts: The quotas of the tasks' projects, and what else counts against them. A missing one has no limits.
+        pools: The pools that create machines.
         context: The node's policy, and what else the choice of a provider depends on.
     """
 
@@ -69,4 +71,5 @@ class QueueSnapshot(Value):
     nominations: dict[str, str] = {}
     deferred: dict[str, str] = {}
     accounts: dict[str, QuotaAccount] = {}
+    pools: tuple[Pool, ...] = ()
     context: PlacementContext = PlacementContext()

@@ -59,7 +59,8 @@ async def describe_node(
     states = [state for state in known if state.info.home == settings.node_name and state.info.origin != "discovered"]
     allocations = sum([len(await store.ledger.list_leases(state.info.id)) for state in states])
     own = select_distinct_machines([state for state in states if state.info.origin == "internal"])
-    offered = [state for state in states if is_offered(state.info.capabilities, settings.sharing.workloads)]
+    lendable = (state for state in states if not state.info.is_cloud_machine)
+    offered = [state for state in lendable if is_offered(state.info.capabilities, settings.sharing.workloads)]
     memory, cores = psutil.virtual_memory(), psutil.cpu_count() or 1
     last = previous.load if previous else None
     cpu_percent = quantize(psutil.getloadavg()[0] / cores * 100, 100, round(last.cpu * 100) if last else None)

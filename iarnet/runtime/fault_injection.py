@@ -83,6 +83,15 @@ FAULT_POINTS = MappingProxyType(
         "task.collected": "outputs of a task stored, but not recorded in the task",
         "task.decided": "outcome stored, instance not removed",
         "task.removed": "instance removed, lease not released",
+        # Creating and destroying a cloud machine.
+        "machine.recorded": "machine recorded in its pool, workflow not started",
+        "machine.requested": "request recorded, vendor not called",
+        "machine.created": "instance created but not recorded",
+        "machine.installed": "Docker installed, provider not registered",
+        "machine.registered": "provider registered, machine not ready",
+        "machine.drained": "machine cordoned and empty, provider not removed",
+        "machine.released": "provider removed, instance not destroyed",
+        "machine.destroyed": "instance destroyed, record not deleted",
         # Copying volumes.
         "helper.started": "volume helper running, but not used yet",
         "move.opened": "move recorded, deployment not begun",

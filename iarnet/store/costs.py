@@ -61,6 +61,7 @@ _KEY_COLUMNS: dict[CostGrouping, tuple[str, ...]] = {
     "task": ("project", "kind", "workload", "title"),
     "project": ("project",),
     "provider": ("provider_id",),
+    "machine": ("title", "provider_id"),
     "peer": ("direction", "peer_id"),
     "lease": ("direction", "peer_id", "project", "kind", "workload", "provider_id"),
 }
@@ -211,7 +212,10 @@ def _select_for_grouping(table: Table, selection: UsageFilter, grouping: CostGro
     query = _select_clipped(table, selection, *(column.label(name) for name, column in columns.items()))
     if grouping in ("peer", "lease"):
         return query.where(record.direction != "own")
-    query = query.where(record.direction != "lent")
+    # The work on a machine is charged for its share, so one report with both would count that twice.
+    if grouping == "machine":
+        return query.where(record.kind == "machine")
+    query = query.where(record.direction != "lent", record.kind != "machine")
     return query.where(record.kind != "application") if grouping == "task" else query
 
 

@@ -24,6 +24,7 @@ from iarnet.models.cost import (
     to_milliseconds,
 )
 from iarnet.models.lease import Lease, LeaseChange
+from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.sharing import PeerLease, get_peer_lease_id, is_borrowed
 from iarnet.models.workload import is_task_app
@@ -90,6 +91,30 @@ def meter_existing_leases(connection: Connection, leases: Iterable[Lease], now: 
     for lease in leases:
         if lease.id not in metered:
             _open_record(connection, lease, to_milliseconds(now))
+
+
+def meter_machines(connection: Connection, before: Pool, after: Pool, now: datetime) -> None:
+    """Open a record for each machine of a pool that has got an instance, and close those of removed ones."""
+    old, new = ({each.name: each for each in pool.machines if each.instance_id} for pool in (before, after))
+    for name in old.keys() - new.keys():
+        if row := connection.execute(_DELETE_OPEN, {"id": f"machine/{name}"}).first():
+            _close_record(connection, row, to_milliseconds(now))
+    for machine in (new[name] for name in new.keys() - old.keys()):
+        prices = machine.type.split_price(machine.price)
+        values = {
+            **dict.fromkeys(("app", "project", "workload", "peer_id", "peer_name"), ""),
+            **{name: getattr(machine.type.resources, name) for name in _RESOURCES},
+            **{name: getattr(prices, name) for name in _PRICES},
+            "lease_id": f"machine/{machine.name}",
+            "kind": "machine",
+            "title": after.name,
+            "instance": machine.instance_id,
+            "provider_id": machine.name,
+            "direction": "own",
+            "start_ms": to_milliseconds(machine.requested_at or now),
+            "end_ms": MAX_TIME_MS,
+        }
+        connection.execute(_INSERT_OPEN, values)
 
 
 def has_outdated_prices(connection: Connection, provider: ProviderInfo, now: datetime) -> bool:

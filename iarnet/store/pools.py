@@ -1,13 +1,15 @@
 """SQL storage of pools."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, Conflict
 from iarnet.models.pool import Pool, build_unknown_pool_error
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES
+from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.metering import meter_machines
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import pools, tasks
 
@@ -22,8 +24,9 @@ _UNFINISHED = (
 class SqlPoolRepository:
     """SQL implementation of `PoolRepository`."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
+        self._clock = clock
 
     async def create(self, pool: Pool) -> None:
         """Insert the pool's row."""
@@ -38,10 +41,17 @@ class SqlPoolRepository:
 
     async def replace(self, pool: Pool) -> None:
         """Update the pool's row."""
+        await self.update(pool.name, lambda stored: stored.apply(pool))
+
+    async def update(self, name: str, change: Callable[[Pool], Pool]) -> None:
+        """Read, change and write the pool's row, and meter its machines in the same transaction."""
+        now = self._clock()
 
         def work(connection: Connection) -> None:
-            _require(connection, pool.name)
-            upsert_row(connection, pools, {"name": pool.name}, {"pool": pool})
+            before = _require(connection, name)
+            if (after := change(before)) != before:
+                upsert_row(connection, pools, {"name": name}, {"pool": after})
+                meter_machines(connection, before, after, now)
 
         await self._database.write_serializable(work)
 
@@ -57,7 +67,7 @@ class SqlPoolRepository:
         """Check the queue and delete the pool's row in one transaction."""
 
         def work(connection: Connection) -> None:
-            _require(connection, name)
+            _require(connection, name).require_no_machines()
             unfinished = connection.execute(_UNFINISHED).scalars()
             if users := [f"{task.kind} {task.id}" for task in unfinished if task.spec.placement.pool == name]:
                 if len(users) > _MAX_NAMED_USERS:

@@ -144,8 +144,10 @@ class SqlProviderRepository:
 
         def work(connection: Connection) -> list[ProviderState]:
             leased, states = sum_leases(connection, now), [*select_rows(connection, _STATES).scalars()]
-            states = add_groups(connection, _add_pools(states, read_pools(connection)))
-            states = _add_cordons(states, {*connection.scalars(_CORDONS)})
+            pools = read_pools(connection)
+            closed = {each.name for pool in pools for each in pool.machines if each.state != "ready"}
+            states = add_groups(connection, _add_pools(states, pools))
+            states = _add_cordons(states, {*connection.scalars(_CORDONS), *closed})
             reserved: defaultdict[str, Resources] = defaultdict(Resources)
             for info in (state.info for state in states if state.info.id in leased):
                 reserved[info.ledger_key] += leased[info.id]

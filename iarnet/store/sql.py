@@ -97,7 +97,7 @@ class SqlStore:
         self.moves = SqlMoveRepository(database)
         self.rollouts = SqlRolloutRepository(database, clock)
         self.providers = SqlProviderRepository(database, clock)
-        self.pools = SqlPoolRepository(database)
+        self.pools = SqlPoolRepository(database, clock)
         self.scheduler = SqlSchedulerRepository(database)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)

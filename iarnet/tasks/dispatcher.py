@@ -191,6 +191,7 @@ class TaskDispatcher:
             nominations=self.preemptor.list_nominations(),
             deferred=self.turns.list_deferred(takers, states.values()),
             accounts=accounts,
+            pools=tuple(pool for pool in await self._store.pools.list_pools() if pool.cloud),
             context=await self._contexts.load_for_queue(known, active, queued, [*pending.values()]),
         )
 

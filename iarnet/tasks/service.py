@@ -16,6 +16,7 @@ from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.providers.base import Providers
 from iarnet.runtime.controllers import Controller
+from iarnet.scheduling.placement.machines import list_possible_machines
 from iarnet.scheduling.queue.allocation_lifecycle import has_expired
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import request_stop
@@ -81,7 +82,7 @@ class TaskService:
         try:
             await self.store.tasks.get(tasks[0].id)  # a repetition succeeds even if the providers have changed
         except NotFound:
-            states = await self.store.providers.list_states()
+            states, pools = await self.store.providers.list_states(), await self.store.pools.list_pools()
             for spec in specs:
                 await self._require_secrets(spec, tasks[0].project)
                 self._require_gang_slots(spec)
@@ -93,7 +94,8 @@ class TaskService:
                 if spec.allocation:
                     await self.allocations.check_member(spec, states, tasks[0].claim, tasks[0].project)
                 else:
-                    require_possible_fit(spec, states, tasks[0].kind, tasks[0].claim)
+                    machines = list_possible_machines(pools, spec.count, self.policy.placement.location.region)
+                    require_possible_fit(spec, [*states, *machines], tasks[0].kind, tasks[0].claim)
             await self.files.check_inputs(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
         self._announce(stored[0])

@@ -24,6 +24,7 @@ from tests.support.console.browser import DESKTOP, PHONE, BrowserErrors, assert_
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end
 from tests.support.ports import find_free_address
+from tests.support.providers.cloud import CREDENTIAL, KEY_ID, REGION, SECRET_KEY, get_pool, run_ec2
 from tests.support.providers.devices import configure_devices, create_device
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
@@ -203,6 +204,30 @@ def test_pool_is_created_edited_and_deleted(node: NodeProcess, page: Page, inspe
     page.get_by_role("button", name="Delete training").click()
     confirm(page, "Delete pool training?", "Delete")
     expect(page.get_by_text("No pools yet")).to_be_visible()
+
+
+def test_pool_of_cloud_machines_shows_them(node: NodeProcess, open_page: OpenPage, inspect: Inspect) -> None:
+    node.api("PUT", f"/api/v1/secrets/{CREDENTIAL}", {"value": f"{KEY_ID}:{SECRET_KEY}"}).raise_for_status()
+    with run_ec2("127.77.0.0/24") as ec2:
+        page = open_page("/ui/scheduling/pools?dialog=create")
+        dialog = page.get_by_role("dialog", name="Create pool")
+        dialog.get_by_label("Create cloud machines on demand").check()
+        fields = {"Name": "burst", "Region": REGION, "Instance type": "t3.small", "Image": ec2.image}
+        fields |= {"Credential": CREDENTIAL, "Price per hour": "0.02", "Start timeout (seconds)": "8"}
+        for label, text in (fields | {"Subnet (optional)": ec2.subnet, "API endpoint (optional)": ec2.url}).items():
+            dialog.get_by_label(label, exact=True).fill(text)
+        expect(dialog.get_by_role("button", name="Create pool")).to_be_disabled()
+        dialog.get_by_label("Maximum machines").fill("1")
+        inspect(page, "pool-cloud", "[role=dialog] [type=checkbox]")
+        confirm(page, "Create pool", "Create pool")
+        card = find_region(page, "Pool burst")
+        expect(card).to_contain_text("0 of at most 1 machines", timeout=WAIT_MS)
+        (task,) = submit(node, describe_script("true", placement={"pool": "burst"}))
+        expect(card.get_by_role("table", name="Machines of burst")).to_contain_text("Starting", timeout=WAIT_MS)
+        expect(card).to_contain_text("did not answer within 8 s", timeout=WAIT_MS)
+        node.ok("tasks", "stop", task)
+        until(lambda: not get_pool(node, "burst")["machines"], "the machine is destroyed")
+        node.ok("providers", "pools", "rm", "burst", "--yes")
 
 
 def test_allocation_is_requested_used_renewed_and_released(

@@ -36,9 +36,10 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.gossip_state import wait_for_cursor
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import Repository, repository
-from tests.support.node.tasks import describe_script
+from tests.support.node.tasks import describe_script, submit
 from tests.support.node.temporal_client import connect_client
 from tests.support.ports import find_free_address
+from tests.support.providers.cloud import get_pool, run_ec2
 from tests.support.providers.docker_engine import engine_url
 from tests.support.resets import get_latest_run, list_reset_points, reset_run
 
@@ -192,6 +193,7 @@ async def record(recorder: Recorder) -> None:
     await record_pruning(recorder)
     await record_gossip(recorder)
     await record_lease(recorder)
+    await record_machine(recorder)
     await record_tasks(recorder)
     await record_claims(recorder)
     await record_bindings(recorder)
@@ -310,6 +312,20 @@ async def record_lease(recorder: Recorder) -> None:
     await handle.result()
     await recorder.save_run("Lease-good", handle.id)
     await recorder.run("Lease-failed", "Lease", "lease.other", {"lease_id": lease.id, "node": node})
+
+
+async def record_machine(recorder: Recorder) -> None:
+    """Let a pool create a machine that never answers. Its address is one of the loopback network."""
+    running = recorder.running
+    with run_ec2("127.77.0.0/24") as ec2:
+        await asyncio.to_thread(ec2.create_pool, running, "barn", "--max-machines=1", "--start-timeout=4s")
+        (task,) = submit(running, describe_script("true", placement={"pool": "barn"}))
+        (machine,) = await asyncio.to_thread(until, lambda: get_pool(running, "barn")["machines"], "it is recorded")
+        await asyncio.to_thread(until, lambda: not get_pool(running, "barn")["machines"], "it is destroyed")
+        await asyncio.to_thread(running.ok, "tasks", "stop", task)
+        await recorder.client.get_workflow_handle(workflow_id := f"machine.{machine['name']}").result()
+        await recorder.save_run("CloudMachine-good", workflow_id)
+    await recorder.run("CloudMachine-failed", "CloudMachine", "machine.other", {"pool": "barn", "name": "barn-1"})
 
 
 async def create_network(running: NodeProcess) -> None:

@@ -7,18 +7,20 @@ from activities.batch import BatchActivities
 from activities.builds import BuildActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
+from activities.machines import MachineActivities
 from activities.open_runs import is_run_open
 from activities.reconcile import ReconcileActivities
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.saved_files import FileSaver
 from iarnet.monitoring.log_collector import AppLogCollector
+from iarnet.providers.cloud.machines import CloudMachines
 from workers.adapters.node import NodeAdapters
 from workers.adapters.providers_readonly import create_client_controller
 from workers.wiring.base import Wiring
 
 
 def wire_providers(node: NodeAdapters) -> Wiring:
-    """Wire builds, the operations on instances, and reconciliation."""
+    """Wire builds, the operations on instances, reconciliation, and cloud machines."""
     store, providers, gateways, clock = node.store, node.providers, node.gateways, node.clock
     expect_events, supervisor = node.monitors.expect_events, node.supervisor
     logs = AppLogCollector(store, node.secrets, node.settings.logs.max_bytes)
@@ -47,8 +49,9 @@ def wire_providers(node: NodeAdapters) -> Wiring:
         files=files,
     )
     clients = create_client_controller(providers, store, supervisor.docker_urls, supervisor.local_cluster)
+    machines = CloudMachines(store, node.secrets, node.owner, clock, supervisor.add, supervisor.remove)
     return Wiring(
-        shared=[pauses.unpause_instances],
+        shared=[pauses.unpause_instances, MachineActivities(machines.advance).advance_machine],
         node_local=[
             instances.serve_app,
             instances.pull_image,
@@ -65,6 +68,7 @@ def wire_providers(node: NodeAdapters) -> Wiring:
         builds=[BuildActivities(store, node.builder, node.secrets).build_image],
         controllers={
             "process": [clients] if node.role == "api" else [],
+            "recovered": [machines.controller],
             "network": [node.peer_providers.create_controller()],
         },
     )

@@ -1,9 +1,13 @@
 """Wiring of `iarnet.tasks`."""
 
+from functools import partial
+
 from activities.jobs import JobActivities
+from activities.machines import ensure_machine_workflow
 from activities.tasks import TaskActivities
 from iarnet.tasks.claim_controller import ClaimController
 from iarnet.tasks.jobs.service import JobService
+from iarnet.tasks.pool_scaler import PoolScaler
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
 from workers.adapters.jobs import create_job_controller
@@ -12,7 +16,7 @@ from workers.wiring.base import Wiring
 
 
 def wire_tasks(node: NodeAdapters) -> Wiring:
-    """Wire tasks, claims and scheduled jobs."""
+    """Wire tasks, claims, scheduled jobs and the growth of pools."""
     settings, service, dispatcher = node.settings, node.tasks, node.tasks.dispatcher
     runner = TaskRunner(
         node.store,
@@ -32,8 +36,17 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     claims = ClaimController(service, forwarder, settings.tasks.claim_failover_delay_s)
     schedules = create_job_controller(jobs, node.client)
     ticks = JobActivities(jobs)
+    scaler = PoolScaler(node.store, dispatcher, partial(ensure_machine_workflow, node.client), node.clock)
     return Wiring(
         shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
         watches=[tasks.run_task_attempt],
-        controllers={"recovered": [*dispatcher.controllers, service.controller, claims.controller, schedules]},
+        controllers={
+            "recovered": [
+                *dispatcher.controllers,
+                service.controller,
+                claims.controller,
+                schedules,
+                scaler.controller,
+            ]
+        },
     )

@@ -10,12 +10,13 @@ import typer
 
 from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
 from iarnet.cli.commands.tasks import format_limits, format_workload, show_task_logs
+from iarnet.cli.option_groups import expand_options
 from iarnet.cli.output import to_single_line
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import merge_fields
 from iarnet.cli.vm_options import parse_published_port
-from iarnet.cli.workload_options import WorkloadOptions, expand_workload_options
+from iarnet.cli.workload_options import WorkloadOptions
 from iarnet.errors import Conflict, InstanceFailed, InvalidInput, error_from_details
 from iarnet.models.claim import Claim
 from iarnet.models.claim_state import ClaimEndpoint
@@ -31,7 +32,7 @@ _ClaimArgument = Annotated[str, typer.Argument(metavar="ID", help="Claim ID.", s
 _ClaimsArgument = Annotated[list[str], typer.Argument(metavar="ID...", help="Claim IDs.", show_default=False)]
 
 
-@expand_workload_options
+@expand_options
 def create_claim(
     ctx: typer.Context,
     image: Annotated[str, typer.Argument(metavar="IMAGE", help="Container image.", show_default=False)],

@@ -27,6 +27,7 @@ _SUBJECTS = {
     "task": ("project", "kind", "workload", "title"),
     "project": ("project",),
     "provider": ("provider",),
+    "machine": ("pool", "provider"),
     "peer": ("peer", "direction"),
     "lease": ("peer", "direction", "project", "workload", "provider"),
 }
@@ -199,6 +200,7 @@ def _format_subject(row: schemas.CostRow | schemas.OwnerUsageRecord, name: str) 
         **{key: row[key] for key in ("project", "kind", "title", "direction")},
         "instance": row["instance"] if "instance" in row else None,
         "workload": row["workload"] or f"({row['kind']}s)",
+        "pool": row["title"],
         "provider": row["provider_id"],
         "peer": row["peer_name"] or row["peer_id"],
     }

@@ -19,7 +19,6 @@ from iarnet.cli.commands.node import ConfigOptions
 from iarnet.cli.contexts import LOCAL_CONTEXT, Context, StoredCredential, validate_context_name
 from iarnet.cli.install.package import read_package
 from iarnet.cli.install.plan import decode_output, plan_installation
-from iarnet.cli.install.ssh import SshServer
 from iarnet.cli.session import CliSession, get_session
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings, parse_config_flags
@@ -33,6 +32,7 @@ from iarnet.errors import (
 )
 from iarnet.models.access import LOCAL_ADMINISTRATOR
 from iarnet.runtime.console_link import format_sign_in_link
+from iarnet.runtime.ssh_server import SshServer
 
 _JOIN_TIMEOUT_S = 30
 _WAIT_STEP = {"wait": "Wait for another installation on this server"}

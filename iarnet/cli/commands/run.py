@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from iarnet.cli.arguments import parse_key_values
+from iarnet.cli.option_groups import expand_options
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options, render_template
 from iarnet.cli.task_run import (
@@ -20,14 +21,14 @@ from iarnet.cli.task_run import (
 )
 from iarnet.cli.task_transfer import parse_input_options, save_outputs
 from iarnet.cli.vm_options import BootTimeoutOption, CloudInitOption, PublishOption, parse_vm_options
-from iarnet.cli.workload_options import WorkloadOptions, expand_workload_options
+from iarnet.cli.workload_options import WorkloadOptions
 from iarnet.errors import InvalidInput
 
 _Text = str | None
 _Texts = list[str] | None
 
 
-@expand_workload_options
+@expand_options
 def run_task(
     ctx: typer.Context,
     image: Annotated[

@@ -614,6 +614,31 @@ class ClaimPort(TypedDict):
 
 
 @final
+class CloudProblem(TypedDict):
+    code: str
+    message: str
+    hint: str
+    failures: int
+    retry_at: str
+
+
+@final
+class CloudSettings(TypedDict):
+    vendor: Literal['ec2']
+    region: str
+    image: str
+    size: str
+    price: float
+    max_machines: int
+    credential: str
+    idle_timeout_s: NotRequired[float]
+    start_timeout_s: NotRequired[float]
+    subnet: NotRequired[str]
+    security_group: NotRequired[str]
+    endpoint: NotRequired[str]
+
+
+@final
 class CommandBody(TypedDict):
     command: list[str]
     timeout_s: NotRequired[float]
@@ -1032,6 +1057,7 @@ class CreatePoolBody(TypedDict):
     description: NotRequired[str]
     nodes: NotRequired[list[str]]
     providers: NotRequired[list[str]]
+    cloud: NotRequired[CloudSettings | None]
     name: str
 
 
@@ -2060,6 +2086,7 @@ class PoolBody(TypedDict):
     description: NotRequired[str]
     nodes: NotRequired[list[str]]
     providers: NotRequired[list[str]]
+    cloud: NotRequired[CloudSettings | None]
 
 
 @final
@@ -4406,7 +4433,7 @@ class CostAdviceList(TypedDict):
 class CostReport(TypedDict):
     start: str
     end: str
-    by: Literal['application', 'task', 'project', 'provider', 'peer', 'lease']
+    by: Literal['application', 'task', 'project', 'provider', 'machine', 'peer', 'lease']
     rows: list[CostRow]
     row_count: int
     total: CostAmounts
@@ -4827,6 +4854,13 @@ class MachineCapacity(TypedDict):
 
 
 @final
+class MachineType(TypedDict):
+    resources: Resources
+    usable: Resources
+    architecture: str
+
+
+@final
 class ManagedResourceList(TypedDict):
     resources: list[ManagedResourceView]
 
@@ -5007,6 +5041,22 @@ class PlacementRecord(TypedDict):
 
 
 @final
+class PoolMachine(TypedDict):
+    name: str
+    size: str
+    type: MachineType
+    price: float
+    state: NotRequired[Literal['starting', 'ready', 'draining', 'stopping']]
+    changed_at: str
+    requested_at: NotRequired[str | None]
+    instance_id: NotRequired[str]
+    address: NotRequired[str]
+    idle_since: NotRequired[str | None]
+    has_volumes: NotRequired[bool]
+    message: NotRequired[str]
+
+
+@final
 class PoolMember(TypedDict):
     provider_id: str
     node: str
@@ -5022,12 +5072,18 @@ class PoolStatus(TypedDict):
     description: NotRequired[str]
     nodes: NotRequired[list[PoolNode]]
     providers: NotRequired[list[str]]
+    cloud: NotRequired[CloudSettings | None]
+    machine_type: NotRequired[MachineType | None]
+    machines: NotRequired[list[PoolMachine]]
+    problem: NotRequired[CloudProblem | None]
+    kept_instances: NotRequired[list[str]]
     actor: str
     updated_at: str
     members: list[PoolMember]
     missing: list[str]
     total_resources: Resources
     free_resources: Resources
+    monthly_cost: str
 
 
 @final

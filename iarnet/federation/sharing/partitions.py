@@ -111,7 +111,7 @@ class Partitions:
     def get(self, scope: Scope) -> Partition:
         """Return a scope's partition. Raises `NotFound` unless its provider is attached and can be shared."""
         shared = next((each for each in self._providers.all() if each.info.id == scope.provider_id), None)
-        if not isinstance(shared, Shareable):
+        if not isinstance(shared, Shareable) or shared.info.is_cloud_machine:
             raise NotFound(
                 f"Node {self._policy.node} does not offer a provider {scope.provider_id[:100]!r}.",
                 where="provider_id",

@@ -1,4 +1,4 @@
-"""Cost reports: usage records summed by application, task, project, provider, peer or peer lease."""
+"""Cost reports: usage records summed by application, task, project, provider, machine, peer or peer lease."""
 
 import asyncio
 from collections import defaultdict
@@ -64,7 +64,7 @@ class CostSubject(Value):
     Attributes:
         project: `NAME (deleted)` for a project that no longer exists.
         workload: An application's name, or the ID of a task, claim or allocation.
-        title: The name of a task or claim.
+        title: The name of a task or claim, or the pool of a machine.
         peer_id: The owner of a `borrowed` provider, or the borrower of a `lent` one.
     """
 

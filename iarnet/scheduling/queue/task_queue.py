@@ -20,6 +20,7 @@ from iarnet.scheduling.placement.affinity import build_array_name, qualify_terms
 from iarnet.scheduling.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.scheduling.placement.devices import describe_device_shortage, mark_used, release_devices
 from iarnet.scheduling.placement.filters import find_provider_rejection, without_cordon
+from iarnet.scheduling.placement.machines import describe_pool_growth
 from iarnet.scheduling.placement.placer import Booking, Placer
 from iarnet.scheduling.placement.provider_ranks import Ranking, rank_providers
 from iarnet.scheduling.queue.fair_share import FairOrder, QuotaGate, group_units
@@ -39,6 +40,7 @@ class QueueDecision(NamedTuple):
         victims: The leases to preempt for it. For a gang, the first member's decision has them all.
         owners: The peers' providers whose owners are to be asked to preempt for it, in this order.
         awaits_quota: It waits for its project's quota, so the providers have not been looked at.
+        is_preempting: Work that is being preempted makes room for it.
     """
 
     task_id: str
@@ -49,6 +51,7 @@ class QueueDecision(NamedTuple):
     owners: tuple[str, ...] = ()
     held: frozenset[str] = frozenset()
     awaits_quota: bool = False
+    is_preempting: bool = False
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -150,6 +153,7 @@ class _QueuePlanner:
         decision = self._start(members, demand) or self._preempt(members, demand)
         if decision is None:
             return self._wait(members, demand, key)
+        decision = decision._replace(is_preempting=task.id not in self._bookings)
         self._slots -= task.needs_slot * len(members)
         self._quotas.charge(members)
         self.order.charge(members)
@@ -228,7 +232,8 @@ class _QueuePlanner:
             reason = self._explain_gang_wait(members, demand)
         else:
             reason = _explain_wait(ranking, self._list_refusals(task))
-        self._reasons[key] = self._behind_others if future else reason
+        growth = describe_pool_growth(self._snapshot.pools, demand, self._snapshot.context.location.region)
+        self._reasons[key] = (self._behind_others if future else reason) + growth
         self._held |= future
         if future:
             self.order.charge(members)
@@ -237,7 +242,7 @@ class _QueuePlanner:
         owners = tuple(id for id in peers if self._may_ask(task, id))
         owners = owners if owners and self._quotas.allow_request(members) else ()
         awaited = future - self._open_to_borrowers
-        return QueueDecision(task.id, reason=reason, awaited=awaited, owners=owners, held=future)
+        return QueueDecision(task.id, reason=reason + growth, awaited=awaited, owners=owners, held=future)
 
     def _may_ask(self, task: Task, peer: str) -> bool:
         """Return whether an owner, which knows no projects, could choose only victims that the task outranks."""

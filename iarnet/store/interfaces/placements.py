@@ -1,6 +1,6 @@
 """The store's interface for placement policies, reservations and pools."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from datetime import datetime
 from typing import Protocol
 
@@ -102,7 +102,10 @@ class PoolRepository(Protocol):
         """Store a new pool, or raise `AlreadyExists`."""
 
     async def replace(self, pool: Pool) -> None:
-        """Replace the pool with this name."""
+        """Replace the settings of the pool with this name, and keep its machines. Raises as `Pool.apply`."""
+
+    async def update(self, name: str, change: Callable[[Pool], Pool]) -> None:
+        """Change a pool atomically. A machine is metered for as long as its record has an instance."""
 
     async def get(self, name: str) -> Pool:
         """Return a pool."""
@@ -113,7 +116,7 @@ class PoolRepository(Protocol):
         ...
 
     async def delete(self, name: str) -> None:
-        """Delete a pool. Raises `Conflict` while an unfinished row of the queue names it."""
+        """Delete a pool. Raises `Conflict` while it has machines, or an unfinished row of the queue names it."""
 
 
 class PlacementRepository(Protocol):

@@ -383,6 +383,7 @@ def test_every_point_is_visited() -> None:
                 "task.",
                 "backup.",
                 "helper.",
+                "machine.",
                 "move.",
                 "binding.",
                 "push.",

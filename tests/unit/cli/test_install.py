@@ -16,8 +16,8 @@ from packaging.utils import canonicalize_name
 
 from iarnet.cli.install.package import NodePackage, read_package, select_requirements
 from iarnet.cli.install.plan import InstallPlan, plan_installation
-from iarnet.cli.install.ssh import SshServer
 from iarnet.errors import IarnetError, InvalidInput
+from iarnet.runtime.ssh_server import SshServer
 from iarnet.traffic.certificates.self_signed import ensure_self_signed
 
 ROOT = Path(__file__).parents[3]

@@ -4614,7 +4614,7 @@ export interface paths {
         put?: never;
         /**
          * Create a pool
-         * @description Create a pool from nodes and providers that this node knows.
+         * @description Create a pool from nodes and providers that this node knows, or from machines that it creates on demand.
          */
         post: operations["createPool"];
         delete?: never;
@@ -4637,13 +4637,13 @@ export interface paths {
         get: operations["getPool"];
         /**
          * Change a pool
-         * @description Replace a pool's description and members. What already runs is not moved.
+         * @description Replace a pool's description, members and cloud settings. What already runs is not moved.
          */
         put: operations["updatePool"];
         post?: never;
         /**
          * Delete a pool
-         * @description Delete a pool, unless an application or an unfinished task, claim or allocation names it.
+         * @description Delete a pool, unless it has machines, or an application or unfinished work names it.
          */
         delete: operations["deletePool"];
         options?: never;
@@ -9047,6 +9047,105 @@ export interface components {
             spec: components["schemas"]["ClaimSpecInput"];
         };
         /**
+         * CloudProblem
+         * @description Why a pool's last machine failed. The pool creates no other before `retry_at`.
+         */
+        CloudProblem: {
+            /**
+             * Code
+             * @example ProviderRefused
+             */
+            code: string;
+            /** Message */
+            message: string;
+            /** Hint */
+            hint: string;
+            /** Failures */
+            failures: number;
+            /**
+             * Retry At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            retry_at: string;
+        };
+        /**
+         * CloudSettings
+         * @description Which machines a pool creates while work waits for capacity.
+         *
+         *     Attributes:
+         *         image: Debian or Ubuntu, with cloud-init.
+         *         price: Of one machine for an hour, in the currency of the providers' prices.
+         *         max_machines: 0 creates none, and destroys each existing one as soon as it is empty.
+         *         credential: The name of a secret with the value `ACCESS_KEY_ID:SECRET_ACCESS_KEY`.
+         *         idle_timeout_s: How long an empty machine is kept.
+         *         start_timeout_s: How long a new machine may take until it runs work.
+         *         security_group: Its ID if there is a `subnet`, and its name otherwise. It must admit SSH from the node.
+         *         endpoint: The URL of a compatible API, instead of the vendor's own.
+         */
+        CloudSettings: {
+            /**
+             * Vendor
+             * @constant
+             */
+            vendor: "ec2";
+            /**
+             * Region
+             * @example eu-central-1
+             */
+            region: string;
+            /**
+             * Image
+             * @example ami-0123456789abcdef0
+             */
+            image: string;
+            /**
+             * Size
+             * @example m5.large
+             */
+            size: string;
+            /**
+             * Price
+             * @example 0.115
+             */
+            price: number;
+            /**
+             * Max Machines
+             * @example 3
+             */
+            max_machines: number;
+            /**
+             * Credential
+             * @example credentials/aws
+             */
+            credential: string;
+            /**
+             * Idle Timeout S
+             * @default 600
+             */
+            idle_timeout_s: number;
+            /**
+             * Start Timeout S
+             * @default 900
+             */
+            start_timeout_s: number;
+            /**
+             * Subnet
+             * @default
+             */
+            subnet: string;
+            /**
+             * Security Group
+             * @default
+             */
+            security_group: string;
+            /**
+             * Endpoint
+             * @default
+             */
+            endpoint: string;
+        };
+        /**
          * CommandBody
          * @description A one-off command. It replaces the image's entrypoint, and does not run in a shell. Zero means no timeout.
          */
@@ -10970,7 +11069,7 @@ export interface components {
              * By
              * @enum {string}
              */
-            by: "application" | "task" | "project" | "provider" | "peer" | "lease";
+            by: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease";
             /** Rows */
             rows: components["schemas"]["CostRow"][];
             /** Row Count */
@@ -11242,6 +11341,7 @@ export interface components {
              * @default []
              */
             providers?: string[];
+            cloud?: components["schemas"]["CloudSettingsInput"] | null;
             /**
              * Name
              * @description A name, or a title from which it is derived: `GPU Lab` becomes `gpu-lab`.
@@ -14838,6 +14938,19 @@ export interface components {
             };
         };
         /**
+         * MachineType
+         * @description The resources and the architecture of a size and an image.
+         *
+         *     Attributes:
+         *         usable: What the system leaves for work. This estimate is lowered if a machine turns out to have less.
+         */
+        MachineType: {
+            resources: components["schemas"]["Resources"];
+            usable: components["schemas"]["Resources"];
+            /** Architecture */
+            architecture: string;
+        };
+        /**
          * ManagedResourceList
          * @description Resources, ordered by name.
          */
@@ -16696,7 +16809,9 @@ export interface components {
         };
         /**
          * PoolBody
-         * @description The members of a pool. `nodes` are names or IDs, and `providers` are IDs. At least one member is required.
+         * @description The members of a pool. `nodes` are names or IDs, and `providers` are IDs.
+         *
+         *     A pool needs a member, or `cloud`. Only an administrator may set, change or remove `cloud`.
          */
         PoolBody: {
             /**
@@ -16714,6 +16829,7 @@ export interface components {
              * @default []
              */
             providers?: string[];
+            cloud?: components["schemas"]["CloudSettingsInput"] | null;
         };
         /**
          * PoolList
@@ -16722,6 +16838,62 @@ export interface components {
         PoolList: {
             /** Pools */
             pools: components["schemas"]["PoolStatus"][];
+        };
+        /**
+         * PoolMachine
+         * @description A machine of a pool, from the decision to create it until it is destroyed. `name` is also its provider's ID.
+         *
+         *     Attributes:
+         *         price: For an hour, as it was when the machine was added.
+         *         requested_at: When the vendor was first asked for it. Without it, no instance can exist.
+         *         instance_id: The vendor's ID. Once it is known, the machine is metered from `requested_at`.
+         *         changed_at: When it entered its state.
+         *         message: What it waits for, or why it is kept.
+         */
+        PoolMachine: {
+            /** Name */
+            name: string;
+            /** Size */
+            size: string;
+            type: components["schemas"]["MachineType"];
+            /** Price */
+            price: number;
+            /**
+             * State
+             * @default starting
+             * @enum {string}
+             */
+            state: "starting" | "ready" | "draining" | "stopping";
+            /**
+             * Changed At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            changed_at: string;
+            /** Requested At */
+            requested_at: string | null;
+            /**
+             * Instance Id
+             * @default
+             */
+            instance_id: string;
+            /**
+             * Address
+             * @default
+             */
+            address: string;
+            /** Idle Since */
+            idle_since: string | null;
+            /**
+             * Has Volumes
+             * @default false
+             */
+            has_volumes: boolean;
+            /**
+             * Message
+             * @default
+             */
+            message: string;
         };
         /**
          * PoolMember
@@ -16759,6 +16931,7 @@ export interface components {
          *     Attributes:
          *         missing: The nodes and providers of the pool that currently offer nothing to this node.
          *         total_resources: The sum over the counted members. A peer counts with the share that it offers.
+         *         monthly_cost: What its machines have cost in this calendar month (UTC), including destroyed ones.
          */
         PoolStatus: {
             /** Name */
@@ -16778,6 +16951,19 @@ export interface components {
              * @default []
              */
             providers: string[];
+            cloud: components["schemas"]["CloudSettings"] | null;
+            machine_type: components["schemas"]["MachineType"] | null;
+            /**
+             * Machines
+             * @default []
+             */
+            machines: components["schemas"]["PoolMachine"][];
+            problem: components["schemas"]["CloudProblem"] | null;
+            /**
+             * Kept Instances
+             * @default []
+             */
+            kept_instances: string[];
             /** Actor */
             actor: string;
             /**
@@ -16792,6 +16978,11 @@ export interface components {
             missing: string[];
             total_resources: components["schemas"]["Resources"];
             free_resources: components["schemas"]["Resources"];
+            /**
+             * Monthly Cost
+             * @example 12.500000
+             */
+            monthly_cost: string;
         };
         /**
          * Port
@@ -24198,6 +24389,82 @@ export interface components {
              * @default []
              */
             actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+        };
+        /**
+         * CloudSettings
+         * @description Which machines a pool creates while work waits for capacity.
+         *
+         *     Attributes:
+         *         image: Debian or Ubuntu, with cloud-init.
+         *         price: Of one machine for an hour, in the currency of the providers' prices.
+         *         max_machines: 0 creates none, and destroys each existing one as soon as it is empty.
+         *         credential: The name of a secret with the value `ACCESS_KEY_ID:SECRET_ACCESS_KEY`.
+         *         idle_timeout_s: How long an empty machine is kept.
+         *         start_timeout_s: How long a new machine may take until it runs work.
+         *         security_group: Its ID if there is a `subnet`, and its name otherwise. It must admit SSH from the node.
+         *         endpoint: The URL of a compatible API, instead of the vendor's own.
+         */
+        CloudSettingsInput: {
+            /**
+             * Vendor
+             * @constant
+             */
+            vendor: "ec2";
+            /**
+             * Region
+             * @example eu-central-1
+             */
+            region: string;
+            /**
+             * Image
+             * @example ami-0123456789abcdef0
+             */
+            image: string;
+            /**
+             * Size
+             * @example m5.large
+             */
+            size: string;
+            /**
+             * Price
+             * @example 0.115
+             */
+            price: number;
+            /**
+             * Max Machines
+             * @example 3
+             */
+            max_machines: number;
+            /**
+             * Credential
+             * @example credentials/aws
+             */
+            credential: string;
+            /**
+             * Idle Timeout S
+             * @default 600
+             */
+            idle_timeout_s?: number;
+            /**
+             * Start Timeout S
+             * @default 900
+             */
+            start_timeout_s?: number;
+            /**
+             * Subnet
+             * @default
+             */
+            subnet?: string;
+            /**
+             * Security Group
+             * @default
+             */
+            security_group?: string;
+            /**
+             * Endpoint
+             * @default
+             */
+            endpoint?: string;
         };
         /**
          * PlacementConstraints
@@ -32602,7 +32869,7 @@ export interface operations {
         parameters: {
             query?: {
                 /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
-                by?: "application" | "task" | "project" | "provider" | "peer" | "lease";
+                by?: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease";
                 /** @description The most rows to return. */
                 limit?: number;
                 /** @description Defaults to the start of the month (UTC) in which the period ends. */
@@ -32634,7 +32901,7 @@ export interface operations {
         parameters: {
             query?: {
                 /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
-                by?: "application" | "task" | "project" | "provider" | "peer" | "lease";
+                by?: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease";
                 /** @description Defaults to the start of the month (UTC) in which the period ends. */
                 start?: string;
                 /** @description Not included. Defaults to now. */

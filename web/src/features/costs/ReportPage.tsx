@@ -40,7 +40,7 @@ import { Statement } from "./Statement";
 
 type Report = Schemas["CostReport"];
 
-const GROUPINGS = ["application", "task", "project", "provider", "peer", "lease"] as const;
+const GROUPINGS = ["application", "task", "project", "provider", "machine", "peer", "lease"] as const;
 const ROWS = 200;
 const TILES = [
   ["core_hours", Cpu],

@@ -1,10 +1,13 @@
 import { useState } from "react";
+import { Can } from "@/access";
 import { api } from "@/api/client";
 import { ConfirmDialog, Field, Input, toast } from "@/components";
 import { NodeChoice, ProviderChoice } from "@/features/scheduling/MemberChoice";
 import { option, repeat } from "@/features/tasks/commands";
 import { isValidName } from "@/features/tasks/form";
 import { useT as useTaskT } from "@/features/tasks/locales";
+import { CloudFields } from "./CloudFields";
+import { listCloudOptions, toCloudForm, toCloudSettings } from "./cloud";
 import { useT } from "./locales";
 import { type Pool, selectPool } from "./queries";
 
@@ -16,7 +19,7 @@ interface PoolDialogProps {
   onClose: () => void;
 }
 
-/** Ask for a pool's name, description and members, and store it. */
+/** Ask for a pool's name, description, members and cloud settings, and store it. */
 export function PoolDialog({ pool, ownId, onClose }: PoolDialogProps) {
   const t = useT();
   const taskT = useTaskT();
@@ -27,6 +30,8 @@ export function PoolDialog({ pool, ownId, onClose }: PoolDialogProps) {
   const before = { nodes: formerNodes.map(({ value }) => value), providers: pool?.providers ?? [] };
   const [name, setName] = useState(pool?.name ?? "");
   const [body, setBody] = useState({ ...before, description: pool?.description ?? "" });
+  const [cloudForm, setCloudForm] = useState(toCloudForm(pool?.cloud));
+  const cloud = cloudForm && toCloudSettings(cloudForm);
   const listMissing = (from: readonly string[], other: readonly string[]) => from.filter((key) => !other.includes(key));
   const cli = [
     ...["providers", "pools", pool ? "set" : "create", name || "NAME"],
@@ -37,10 +42,11 @@ export function PoolDialog({ pool, ownId, onClose }: PoolDialogProps) {
       ...listMissing(before.providers, body.providers),
     ]),
     ...option("--description", body.description === (pool?.description ?? "") ? undefined : body.description),
+    ...listCloudOptions(cloudForm, toCloudForm(pool?.cloud)),
   ];
   async function save() {
-    if (pool) await api.PUT("/api/v1/pools/{pool}", { ...selectPool(name), body });
-    else await api.POST("/api/v1/pools", { body: { ...body, name } });
+    if (pool) await api.PUT("/api/v1/pools/{pool}", { ...selectPool(name), body: { ...body, cloud } });
+    else await api.POST("/api/v1/pools", { body: { ...body, cloud, name } });
     toast.success(t(pool ? "saved" : "created", { name }));
   }
   return (
@@ -51,7 +57,7 @@ export function PoolDialog({ pool, ownId, onClose }: PoolDialogProps) {
       title={pool ? t("editNamed", { name }) : t("create")}
       description={t(pool ? "editEffect" : "description")}
       confirmLabel={t(pool ? "save" : "create")}
-      disabled={!isValidName(name) || !(body.nodes.length || body.providers.length)}
+      disabled={!isValidName(name) || (cloudForm ? !cloud : !(body.nodes.length || body.providers.length))}
       cli={cli}
       onConfirm={save}
     >
@@ -81,6 +87,9 @@ export function PoolDialog({ pool, ownId, onClose }: PoolDialogProps) {
         selected={body.providers}
         onChange={(providers) => setBody({ ...body, providers })}
       />
+      <Can action="node.manage_secrets">
+        <CloudFields form={cloudForm} onChange={setCloudForm} />
+      </Can>
     </ConfirmDialog>
   );
 }

@@ -25,6 +25,7 @@ import { Limits } from "@/features/tasks/TaskParts";
 import { formatBytes, formatNumber } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
+import { Machines } from "./Machines";
 import { DeletePoolDialog, PoolDialog } from "./PoolDialogs";
 import { type Pool, poolsQuery } from "./queries";
 
@@ -133,6 +134,7 @@ function PoolCard({ pool, onEdit, onDelete }: { pool: Pool; onEdit: () => void; 
           </Table>
         </div>
       )}
+      <Machines pool={pool} />
     </Card>
   );
 }

@@ -51,6 +51,7 @@ export const en = {
     project: "Project",
     provider: "Provider",
     peer: "Peer",
+    machine: "Cloud machine",
     lease: "Peer lease",
   },
   advice: {

@@ -54,6 +54,7 @@ export const zh: Translation<typeof en> = {
     project: "项目",
     provider: "算力资源",
     peer: "对等节点",
+    machine: "云主机",
     lease: "对等节点租约",
   },
   advice: {

@@ -8,14 +8,14 @@ import subprocess
 import sys
 import tarfile
 import tempfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import IO, Literal
 
 from iarnet.errors import Forbidden, IarnetError, InvalidInput, NodeUnreachable, PrerequisiteMissing, Unauthorized
 
-Action = Literal["inspect", "install", "uninstall"]
+Action = Literal["inspect", "install", "uninstall", "engine"]
 
 _DESTINATION = re.compile(
     r"(?:ssh://)?(?P<user>\w[\w.-]*@)?(?:(?P<name>\w[\w.-]*)|\[(?P<ip>[\da-fA-F:.]+)\])(?::(?P<port>\d{1,5}))?",
@@ -35,11 +35,13 @@ _REPEAT_HINT = "Run the same command again. It continues where it stopped."
 class SshServer:
     """A machine that the user reaches as `[USER@]HOST[:PORT]`.
 
+    With `unattended`, a list of options for `ssh`, nothing is asked even in a terminal.
+
     Attributes:
         host: Its real name or address, also if the destination is an alias in the user's SSH configuration.
     """
 
-    def __init__(self, destination: str) -> None:
+    def __init__(self, destination: str, *, unattended: Sequence[str] = ()) -> None:
         if not (parts := _DESTINATION.fullmatch(destination)):
             hint = "Use USER@HOST or USER@HOST:PORT, with an IPv6 address in brackets."
             raise InvalidInput("Invalid SSH destination.", where="DESTINATION", hint=hint)
@@ -57,7 +59,9 @@ class SshServer:
         config = dict(line.partition(" ")[::2] for line in found.stdout.splitlines())
         self.host = config["hostname"]
         self._known_as = self.host if config["port"] == "22" else f"'[{self.host}]:{config['port']}'"
-        self._program = [program, *_OPTIONS, *([] if sys.stdin.isatty() else ["-oBatchMode=yes"])]
+        self._is_interactive = not unattended and sys.stdin.isatty()
+        # The first value of an option applies.
+        self._program = [program, *unattended, *_OPTIONS, *([] if self._is_interactive else ["-oBatchMode=yes"])]
         if config["stricthostkeychecking"] == "false":  # which would also accept a changed key
             self._program.append("-oStrictHostKeyChecking=accept-new")
 
@@ -92,7 +96,7 @@ class SshServer:
             log = tuple(errors.read().decode(errors="replace").strip().splitlines())
         if process.returncode == 0 and reports:
             return reports
-        if reports.get("sudo") == "refused" and not self._password and sys.stdin.isatty():
+        if reports.get("sudo") == "refused" and not self._password and self._is_interactive:
             self._password = getpass.getpass(f"sudo password of {self._destination}: ")
             if self._password:
                 return self.run(action, files, on_step)

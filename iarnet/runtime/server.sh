@@ -1,5 +1,5 @@
 #!/bin/sh
-# The server's side of `iarnet node install` and `uninstall`. Every step can be repeated.
+# The server's side of `iarnet node install` and `uninstall`, and of a pool's new machine. Every step can be repeated.
 #
 # Input: the files beside this script, and the sudo password on standard input.
 # Output: lines of the form `@NAME VALUE`, and after a failure, the end of the log on standard error.
@@ -30,6 +30,7 @@ log=/var/log/iarnet-install.log
 home=$(getent passwd iarnet | cut -d: -f6)
 home=${home:-/var/lib/iarnet}
 data=$home/.local/share/iarnet
+required='bubblewrap ca-certificates git iproute2 iptables python3-venv restic'
 
 report() { printf '@%s %s\n' "$1" "$2" >&3; }
 report_output() { name=$1; shift; report "$name" "$("$@" 2>/dev/null | base64 | tr -d '\n')"; }
@@ -38,7 +39,7 @@ has_docker() { command -v dockerd >/dev/null; }
 
 list_missing_packages() {
     has_docker || printf 'docker.io apparmor '
-    for package in bubblewrap ca-certificates git iproute2 iptables python3-venv restic; do
+    for package in $required; do
         [ "$(dpkg-query -Wf '${db:Status-Status}' $package 2>/dev/null)" = installed ] || printf '%s ' $package
     done
 }
@@ -167,6 +168,16 @@ install_node() {
     [ ! -e "$inputs/internal-ca" ] || report_output ca as_node $program domains ca
 }
 
+# Prepare a machine that runs no node, but is the provider of another one.
+install_engine() {
+    begin_changes
+    # The first boot may still be configuring apt.
+    ! command -v cloud-init >/dev/null || cloud-init status --wait || true
+    required='ca-certificates iptables'
+    has_docker || install_packages
+    [ -S /var/run/docker.sock ] || systemctl enable --now docker.service
+}
+
 uninstall_node() {
     begin_changes
     if [ -e $unit ]; then
@@ -185,4 +196,5 @@ case "$(cat "$inputs/action")" in
     inspect) inspect ;;
     install) install_node ;;
     uninstall) uninstall_node ;;
+    engine) install_engine ;;
 esac

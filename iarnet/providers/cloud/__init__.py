@@ -1,0 +1,1 @@
+"""Machines that pools create and destroy at a cloud vendor."""
