@@ -10,7 +10,7 @@ from api.errors import error_responses
 from api.permissions import require
 from api.validation.reference_checks import check_component_exists
 from api.validation.resource_apps import ORDINARY_APP
-from iarnet.apps.autoscaling.replicas import require_counted_requests, require_scalable
+from iarnet.apps.autoscaling.replicas import require_measured_metrics, require_scalable
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.autoscaler import Autoscaler, AutoscalerStatus, ScalingPolicy
 from iarnet.models.base import AppName, ComponentName, Value
@@ -102,7 +102,7 @@ async def _check_scalable(store: Store, app: str, name: str, policy: ScalingPoli
     check_component_exists(revision, name)
     if component := revision.get_component(name):
         require_scalable(app, component, policy)
-    await require_counted_requests(store, app, name, policy)
+    await require_measured_metrics(store, app, name, policy)
 
 
 def _describe(autoscaler: Autoscaler) -> AutoscalerView:

@@ -10,6 +10,7 @@ from activities.open_runs import describe_run
 from api.context import ApiContext
 from api.errors import to_iarnet_error
 from api.validation.reference_checks import require_no_rollout
+from iarnet.apps.prepare.snapshot import load_app_features
 from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound
 from iarnet.models.drain import (
@@ -67,9 +68,7 @@ async def load_drain_plan(context: ApiContext, source: ProviderState, target: Pr
         placement = await contexts.load_for_app(app, [each.placement for each in components if each.placement])
         try:
             await require_no_rollout(store, app, "moved")
-            moves.append(
-                DrainMove(app=app, plan=planner.plan(state, await store.firewall.list_rules(app), placement))
-            )
+            moves.append(DrainMove(app=app, plan=planner.plan(state, await load_app_features(store, app), placement)))
         except (Conflict, InsufficientCapacity) as error:
             remaining.append(DrainRemainder(kind="application", name=app, reason=error.message, hint=error.hint))
     remaining += await _list_adopted_apps(store, source)

@@ -1,11 +1,32 @@
 """Placement decisions: which provider runs each component, and why."""
 
+from typing import Literal, NamedTuple
+
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import DeviceNeeds
 from iarnet.models.firewall import FirewallRuleKind
 from iarnet.models.resources import Resources
 from iarnet.models.workload import WorkloadType
+
+Capability = (
+    Literal["volumes", "publish_ports", "port_forwarding", "disk_limit", "task_files", "usage", "proxy"]
+    | Literal["redirects", "acme", "engine", "registry", "secrets"]
+    | FirewallRuleKind
+)
+
+
+class Requirement(NamedTuple):
+    """A capability that a workload needs from its provider.
+
+    Attributes:
+        use: Why, as a predicate of the workload, such as "is scaled by CPU".
+        may_stay: The workload may stay on a provider that lacks it, but must not move to one.
+    """
+
+    capability: Capability
+    use: str
+    may_stay: bool = False
 
 
 class PlacementDemand(Value):
@@ -18,7 +39,8 @@ class PlacementDemand(Value):
         array: For an element of an array that is to be spread, the one of its `names` that all elements share.
         architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
-        firewall: The kinds of firewall rule that its provider must enforce.
+        requirements: The capabilities that its provider must have.
+        homes: The providers that already have its instances.
         peer_refusal: What it asks for that no peer allows, if anything.
         pod_refusal: Why it cannot run on Kubernetes and what to do about it, if so.
         refused_by: The providers whose owners have refused it during this change.
@@ -35,16 +57,13 @@ class PlacementDemand(Value):
     names: tuple[str, ...] = ()
     array: str = ""
     workload: WorkloadType = "container"
-    needs_disk_limit: bool = False
-    needs_task_files: bool = False
     needs_volumes: bool = False
-    needs_publish: bool = False
-    needs_port_forwarding: bool = False
     needs_secrets: bool = False
     is_built: bool = False
     architectures: tuple[str, ...] = ()
     container_options: tuple[str, ...] = ()
-    firewall: tuple[FirewallRuleKind, ...] = ()
+    requirements: tuple[Requirement, ...] = ()
+    homes: frozenset[str] = frozenset()
     peer_refusal: str = ""
     pod_refusal: str = ""
     refused_by: tuple[str, ...] = ()

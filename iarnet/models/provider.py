@@ -65,6 +65,7 @@ class ProviderCapabilities(Value):
         container_options: The fields of `ContainerOptions` that a component may set; null means all.
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
+        cert_manager: With `native_services`, the platform obtains the ACME certificates of domains.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
         firewall: The kinds of firewall rule that it enforces. Without `native_services`, it then implements
             `NetworkLookup` and, for `deny-egress`, `EgressControl`.
@@ -94,6 +95,7 @@ class ProviderCapabilities(Value):
     container_options: tuple[str, ...] | None = None
     gateway: bool = False
     native_services: bool = False
+    cert_manager: bool = False
     tunnels: bool = False
     firewall: tuple[FirewallRuleKind, ...] = ()
     self_healing: bool = False

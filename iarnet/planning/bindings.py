@@ -7,12 +7,14 @@ from iarnet.models.app import Revision
 from iarnet.models.component import EnvVar
 from iarnet.models.firewall import GATEWAY_HOST
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.placement import PlacementDemand
+from iarnet.models.placement import PlacementDemand, Requirement
 from iarnet.models.resource_binding import ResourceBinding, format_address_placeholder
 from iarnet.models.resource_type import RESOURCE_COMPONENT
 
 GetServiceHost = Callable[[str, str], str]
 """Returns the name of a cluster's Service for an application and a component."""
+
+_CONNECTION = Requirement("allow-app", "is bound to a resource")
 
 
 def map_addresses(revision: Revision, get_service_host: GetServiceHost | None = None) -> dict[str, str]:
@@ -52,7 +54,7 @@ def constrain_demand(demand: PlacementDemand, revision: Revision, locations: Map
     """
     bindings = revision.list_bindings(demand.component) if demand.replicas else []
     if _select_connected(bindings):
-        demand = demand.model_copy(update={"firewall": (*demand.firewall, "allow-app")})
+        demand = demand.model_copy(update={"requirements": (*demand.requirements, _CONNECTION)})
     for name in (binding.resource for binding in bindings if binding.mount and locations.get(binding.resource) != ""):
         pins = {*demand.replica_pins.values(), *filter(None, [demand.pinned])}
         if name not in locations or pins - {locations[name]}:

@@ -11,11 +11,6 @@ from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.provider import ProviderInfo
 
 
-def list_required_kinds(rules: Iterable[FirewallRule]) -> tuple[FirewallRuleKind, ...]:
-    """Return the kinds of rule without which an application must not run. An `allow-app` rule fails closed."""
-    return tuple(sorted({rule.kind for rule in rules if rule.kind != "allow-app"}))
-
-
 def find_rule_obstacle(
     rule: FirewallRule,
     provider: ProviderInfo,

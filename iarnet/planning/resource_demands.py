@@ -8,17 +8,19 @@ from iarnet.models.component import Component, PlacementConstraints
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.peer_workloads import find_component_refusal
-from iarnet.models.placement import Placement, PlacementDemand
+from iarnet.models.placement import Placement, PlacementDemand, Requirement
 from iarnet.models.plan import Operation
 from iarnet.models.pod_limits import find_pod_refusal
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.models.variables import SECRET_REFERENCE
 from iarnet.models.workflow_io import SelectProvidersRequest
 from iarnet.planning.desired_state import join_component_name
+from iarnet.planning.requirements import AppFeatures, list_requirements, uses_secrets
 
 
-def placement_demand(component: Component, architectures: tuple[str, ...] = ()) -> PlacementDemand:
+def placement_demand(
+    component: Component, architectures: tuple[str, ...] = (), features: AppFeatures = AppFeatures()
+) -> PlacementDemand:
     """Return a component's placement demand. `architectures` are those of its image, if known."""
     if not component.replicas:  # nothing runs, so nothing may split the application or refuse it
         return PlacementDemand(component=component.name, resources=component.resources, replicas=0)
@@ -28,9 +30,8 @@ def placement_demand(component: Component, architectures: tuple[str, ...] = ()) 
         resources=component.resources,
         replicas=component.replicas,
         needs_volumes=bool(component.volumes),
-        needs_publish=any(p.publish != "no" for p in component.ports),
-        # Secret application variables appear as references, in any field that a Compose file can interpolate.
-        needs_secrets=bool(component.secret_names or SECRET_REFERENCE.search(component.model_dump_json())),
+        requirements=list_requirements(component, features),
+        needs_secrets=uses_secrets(component),
         is_built=component.build is not None,
         architectures=architectures,
         container_options=tuple(component.container.model_dump(exclude_defaults=True)),
@@ -38,6 +39,12 @@ def placement_demand(component: Component, architectures: tuple[str, ...] = ()) 
         pod_refusal=pod.describe() if pod else "",
         constraints=component.placement or PlacementConstraints(),
     )
+
+
+def add_requirements(demand: PlacementDemand, requirements: Iterable[Requirement]) -> PlacementDemand:
+    """Return a demand with further requirements, unless it has no replicas."""
+    combined = (*demand.requirements, *requirements)
+    return demand.model_copy(update={"requirements": combined}) if demand.replicas else demand
 
 
 def without_own_reservations(

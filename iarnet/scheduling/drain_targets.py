@@ -4,16 +4,16 @@ from collections.abc import Collection, Iterable, Sequence
 
 from iarnet.errors import ChangeInProgress, Conflict, InsufficientCapacity
 from iarnet.models.component import Component
-from iarnet.models.firewall import FirewallRule
 from iarnet.models.move import MovePlan, MoveRequest
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.scheduler import PlacementContext
 from iarnet.planning.drift import CHANGING_STATUSES
-from iarnet.planning.firewall import list_required_kinds
 from iarnet.planning.moves import MoveState, plan_move
+from iarnet.planning.requirements import AppFeatures, list_sole_provider_requirements
 from iarnet.planning.resource_demands import placement_demand
 from iarnet.scheduling.placement.affinity import add_workloads, list_component_names
+from iarnet.scheduling.placement.capabilities import describe_unmet
 from iarnet.scheduling.placement.capacity import add_reservation
 from iarnet.scheduling.placement.provider_ranks import rank_providers
 from iarnet.scheduling.placement.scheduler import find_tunnel_obstacles
@@ -45,7 +45,7 @@ class DrainPlanner:
             if (s.info.home, s.info.adopted_origin_id) == (source.info.home, source.info.adopted_origin_id)
         }
 
-    def plan(self, state: MoveState, rules: Sequence[FirewallRule], context: PlacementContext) -> MovePlan:
+    def plan(self, state: MoveState, features: AppFeatures, context: PlacementContext) -> MovePlan:
         """Return the move of an application that has instances or data on the source.
 
         Raises:
@@ -60,9 +60,9 @@ class DrainPlanner:
             hint = f"Deploy, stop or delete it; see `iarnet status {app}`."
             raise Conflict(f"The instances of {app} belong to no running revision.", where=app, hint=hint)
         names = tuple(component.name for component in components)
-        demands = [self._build_demand(app, component, rules) for component in components]
+        demands = [self._build_demand(state, component, features) for component in components]
         refusals: list[Conflict] = []
-        for target in self._rank_targets(state, demands, context):
+        for target in self._rank_targets(state, demands, features, context):
             try:
                 plan = plan_move(MoveRequest(app=app, components=names, to=target), state)
             except Conflict as error:
@@ -73,15 +73,14 @@ class DrainPlanner:
             return plan
         raise refusals[0]
 
-    def _build_demand(self, app: str, component: Component, rules: Sequence[FirewallRule]) -> PlacementDemand:
-        demand = placement_demand(component)
+    def _build_demand(self, state: MoveState, component: Component, features: AppFeatures) -> PlacementDemand:
+        demand = placement_demand(component, features=features)
         constraints = demand.constraints.model_copy(update={"providers": ()} if self._is_target_requested else {})
-        firewall = list_required_kinds(rules) if component.replicas else ()
-        names = list_component_names(app, component.name)
-        return demand.model_copy(update={"names": names, "firewall": firewall, "constraints": constraints})
+        names = list_component_names(state.app.name, component.name)
+        return demand.model_copy(update={"names": names, "constraints": constraints})
 
     def _rank_targets(
-        self, state: MoveState, demands: Sequence[PlacementDemand], context: PlacementContext
+        self, state: MoveState, demands: Sequence[PlacementDemand], features: AppFeatures, context: PlacementContext
     ) -> Collection[str]:
         """Return the eligible providers, starting with those on which the application already runs."""
         app, names = state.app.name, [demand.component for demand in demands]
@@ -91,12 +90,17 @@ class DrainPlanner:
         candidates = [*self._candidates.values()]
         # Only the move finds out for which architectures the images exist.
         similar = {each.info.id for each in candidates if each.info.architecture == self._source.architecture}
+        obstacles = find_tunnel_obstacles(candidates, [*anchors.values()])
+        sole = [*list_sole_provider_requirements(state.revision.components if state.revision else (), features)]
+        for info in (each.info for each in candidates if anchors.keys() <= {each.info.id}):
+            if problem := describe_unmet(sole, info):
+                obstacles[info.id] = f"{names[0]} {problem}"
         ranking = rank_providers(
             demands,
             candidates,
             add_workloads(context, neighbors),
             preferred=(similar, {instance.provider_id for instance in state.instances}),
-            obstacles=find_tunnel_obstacles(candidates, [*anchors.values()]),
+            obstacles=obstacles,
         )
         if ranking.eligible:
             return ranking.eligible

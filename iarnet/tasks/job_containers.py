@@ -236,7 +236,7 @@ async def _derive_target(
     allowed = [aliases.get(name, name) for name in (component.placement.providers if component.placement else ())]
     states = [s for s in states if s.info.runs_containers and s.info.id in (used or allowed or [s.info.id])]
     single = component.model_copy(update={"replicas": 1})
-    demands = [placement_demand(single).model_copy(update={"needs_publish": False})]
+    demands = [placement_demand(single).model_copy(update={"requirements": ()})]
     obstacles = {s.info.id: filter_by_capabilities(demands, s) or filter_by_registry(demands, s) for s in states}
     if not (usable := [s for s in states if not obstacles[s.info.id]]):
         reasons = "; ".join(f"{id}: {reason}" for id, reason in obstacles.items()) or "it has none"

@@ -6,7 +6,8 @@ from iarnet.errors import Conflict
 from iarnet.models.app import Revision
 from iarnet.models.autoscaler import ScalingPolicy
 from iarnet.models.component import Component
-from iarnet.models.gateway_pod import GATEWAY_POD_HINT
+from iarnet.planning.requirements import list_scaling_requirements
+from iarnet.scheduling.placement.capabilities import require_capable
 from iarnet.store.base import Store
 
 _UNSCALABLE_KINDS = ("job", "database", "cache", "queue")
@@ -38,19 +39,15 @@ def require_scalable(app: str, component: Component, policy: ScalingPolicy) -> N
         raise Conflict(f"{where} cannot be autoscaled, because it {obstacle}.", where=where, hint=hint)
 
 
-async def require_counted_requests(store: Store, app: str, name: str, policy: ScalingPolicy) -> None:
-    """Raise `Conflict` if a policy scales the component `name` by requests that no gateway can count."""
-    if not policy.requests_per_s:
-        return
+async def require_measured_metrics(store: Store, app: str, name: str, policy: ScalingPolicy) -> None:
+    """Raise `Conflict` if a policy scales the component `name` by a metric that is not measured where it runs."""
     own = [each for each in await store.traffic.list_services(app) if each.component == name]
-    proxies = {each.info.id for each in await store.providers.list_states() if each.info.capabilities.has_proxy}
-    if not own:
+    if policy.requests_per_s and not own:
         hint = "Scale by CPU or memory. Requests are counted only while a component runs behind the Envoy gateway."
-    elif clusters := [each.provider_id for each in own if each.is_native and each.provider_id not in proxies]:
-        hint = f"{clusters[0]} cannot run a gateway pod. {GATEWAY_POD_HINT}"
-    else:
-        return
-    raise Conflict(f"The requests to {app}/{name} are not counted.", where="requests_per_s", hint=hint)
+        raise Conflict(f"The requests to {app}/{name} are not counted.", where="requests_per_s", hint=hint)
+    used = {each.provider_id for each in await store.instances.list(app=app) if each.component == name}
+    providers = (state.info for state in await store.providers.list_states() if state.info.id in used)
+    require_capable(app, name, list_scaling_requirements(policy), providers)
 
 
 def with_replicas(revision: Revision, replicas: Mapping[str, int]) -> Revision:

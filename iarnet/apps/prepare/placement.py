@@ -8,7 +8,7 @@ from iarnet.apps.prepare.snapshot import AppStateSnapshot
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
-from iarnet.models.placement import Placement, PlacementDemand
+from iarnet.models.placement import Placement, PlacementDemand, Requirement
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
@@ -18,10 +18,11 @@ from iarnet.planning.bindings import constrain_demand
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.failover import WaitingComponent, is_finished_job
-from iarnet.planning.firewall import list_required_kinds
-from iarnet.planning.resource_demands import placement_demand, without_own_reservations
+from iarnet.planning.requirements import list_sole_provider_requirements
+from iarnet.planning.resource_demands import add_requirements, placement_demand, without_own_reservations
 from iarnet.providers.base import ImageCatalog
 from iarnet.scheduling.placement.affinity import add_workloads, list_component_names
+from iarnet.scheduling.placement.capabilities import describe_unmet
 from iarnet.scheduling.placement.devices import release_instance_devices
 from iarnet.scheduling.placement.filters import without_cordon
 from iarnet.scheduling.placement.scheduler import (
@@ -153,15 +154,27 @@ class RevisionPlacer:
         homes = self._list_anchors(()) | {instance.provider_id for instance in self._instances}
         states = [without_cordon(state) if state.info.id in homes else state for state in states]
         anchors = {*self._list_anchors(names), *(each.provider_id for each in waiting)}
-        placement = place_components(
-            [[demands[name] for name in group] for group in group_by_shared_volumes(components)],
-            states,
-            self._build_context(names),
-            app=app,
-            anchors=[snapshot.states[id] for id in sorted(anchors)],
-            preferred={instance.provider_id for instance in self._instances},
-            former=snapshot.former,
-        )
+
+        def place(requirements: Sequence[Requirement]) -> Placement:
+            return place_components(
+                [
+                    [add_requirements(demands[name], requirements) for name in group]
+                    for group in group_by_shared_volumes(components)
+                ],
+                states,
+                self._build_context(names),
+                app=app,
+                anchors=[snapshot.states[id] for id in sorted(anchors)],
+                preferred={instance.provider_id for instance in self._instances},
+                former=snapshot.former,
+            )
+
+        placement = place(())
+        sole = [*list_sole_provider_requirements(self._revision.components, snapshot.features)]
+        used = anchors | {id for a in placement.assignments if demands[a.component].replicas for id in a.provider_ids}
+        sole = [each for each in sole if not (each.may_stay and used == homes)]
+        if len(used) == 1 and describe_unmet(sole, snapshot.states[min(used)].info):
+            placement = place(sole)
         unspread = list_unspread_demands(placement, demands.values(), snapshot.states)
         for demand in (d for d in unspread if self._is_newly_spread(d.component)):
             chosen = snapshot.states[placement.get_provider_id(demand.component) or ""]
@@ -206,11 +219,11 @@ class RevisionPlacer:
                 current[i.replica] = tuple(dict.fromkeys((*current.get(i.replica, ()), i.provider_id)))
         held = (spec.resources for spec in snapshot.specs if spec.component == component.name)
         refusals = (r for r in self._request.refusals if r.component in ("", component.name))
-        demand = placement_demand(component, self._list_architectures(component)).model_copy(
+        demand = placement_demand(component, self._list_architectures(component), snapshot.features).model_copy(
             update={
                 "names": list_component_names(self._revision.app, component.name),
                 "current": current,
-                "firewall": list_required_kinds(snapshot.firewall_rules) if component.replicas else (),
+                "homes": frozenset(i.provider_id for i in self._instances if i.component == component.name),
                 "has_grown": any(component.resources.minus(r) != Resources() for r in held),
                 "refused_by": tuple(refusal.provider_id for refusal in refusals),
             }

@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from iarnet.models.app import JobHistory, Revision
+from iarnet.models.autoscaler import ScalingPolicy
 from iarnet.models.deployment import Deployment
 from iarnet.models.domains import Domain
 from iarnet.models.firewall import FirewallRule
@@ -18,6 +19,7 @@ from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_job_instance
 from iarnet.monitoring.waiting_components import load_takeover
 from iarnet.planning.failover import Takeover, WaitingComponent, find_waiting_components
+from iarnet.planning.requirements import AppFeatures
 from iarnet.providers.base import Provider, Providers
 from iarnet.providers.egress_rules import is_preview
 from iarnet.scheduling.placement.aliases import list_provider_aliases
@@ -43,6 +45,7 @@ class AppStateSnapshot:
         suspended: Admitted instances that get no traffic until they are healthy again.
         routes: User-defined routes.
         firewall_rules: The application's firewall rules.
+        autoscalers: The scaling policy of each autoscaled component.
         new_resources: The resources that the change has yet to create.
         volumes: The application's volumes on all providers.
         specs: The specs of the instances in `actual`, except jobs that have exited.
@@ -66,6 +69,7 @@ class AppStateSnapshot:
     routes: tuple[Route, ...] = ()
     firewall_rules: tuple[FirewallRule, ...] = ()
     domains: tuple[Domain, ...] = ()
+    autoscalers: Mapping[str, ScalingPolicy] = field(default_factory=dict)
     new_resources: tuple[str, ...] = ()
     is_preview: bool = False
     volumes: tuple[VolumeRecord, ...] = ()
@@ -78,6 +82,11 @@ class AppStateSnapshot:
     problems: tuple[Problem, ...] = ()
     adopter_id: str = ""
     takeover: Takeover | None = None
+
+    @property
+    def features(self) -> AppFeatures:
+        """The configuration that constrains the application's placement."""
+        return AppFeatures(self.autoscalers, self.routes, self.domains, self.firewall_rules, self.is_preview)
 
     @property
     def active(self) -> set[str]:
@@ -138,12 +147,12 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
     reachable = [
         p for p in providers.all() if p.info.id in used & states.keys() and states[p.info.id].status == "active"
     ]
-    (actual, existing), previous, last_epoch, endpoints, routes = await asyncio.gather(
+    (actual, existing), previous, last_epoch, endpoints, features = await asyncio.gather(
         _list_instances(reachable, owner, name, rows),
         store.revisions.get(app.name, app.revision),
         store.deployments.get_last_successful_epoch(name),
         store.traffic.list_endpoints(name),
-        store.traffic.list_routes(name),
+        load_app_features(store, name),
     )
     takeover = await load_takeover(store, name, existing) if adoption else None
     if takeover and previous and takeover.list_unlocated(previous, volumes):
@@ -161,10 +170,11 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         services=tuple(services),
         admitted=frozenset(e.instance for e in endpoints if e.state in _ADMITTED_STATES),
         suspended=frozenset(e.instance for e in endpoints if e.state == "suspended"),
-        routes=tuple(routes),
-        domains=tuple(await store.domains.list(name)),
-        firewall_rules=tuple(await store.firewall.list_rules(name)),
-        is_preview=await is_preview(store, name),
+        routes=tuple(features.routes),
+        domains=tuple(features.domains),
+        firewall_rules=tuple(features.firewall_rules),
+        autoscalers=features.autoscalers,
+        is_preview=features.is_preview,
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),
@@ -175,6 +185,17 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
         aliases=list_provider_aliases([s.info for s in states.values()], adoption.aliases) if adoption else {},
+    )
+
+
+async def load_app_features(store: Store, name: str) -> AppFeatures:
+    """Load the configuration that constrains the placement of application `name`."""
+    return AppFeatures(
+        autoscalers={each.component: each.policy for each in await store.autoscalers.list_autoscalers(name)},
+        routes=await store.traffic.list_routes(name),
+        domains=await store.domains.list(name),
+        firewall_rules=await store.firewall.list_rules(name),
+        is_preview=await is_preview(store, name),
     )
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from secrets import token_bytes
 
-from iarnet.apps.autoscaling.replicas import require_counted_requests
+from iarnet.apps.autoscaling.replicas import require_measured_metrics
 from iarnet.apps.push.signatures import SECRET_KEY_BYTES, format_webhook_secret
 from iarnet.apps.settings.checks import locate_errors
 from iarnet.apps.settings.diff import list_change_actions
@@ -91,7 +91,7 @@ class SettingsApplier:
                 rule = writer.build_rule(entry)
                 (await load_app_firewall(self.store, writer.app, rule)).require_enforceable(rule)
             case ScalingPolicy():
-                await require_counted_requests(self.store, writer.app, name, entry)
+                await require_measured_metrics(self.store, writer.app, name, entry)
 
     async def _write(self, writer: ConfigurationWriter, deployment: Deployment, change: SettingChange) -> None:
         entry, secret = parse_entry(change.key, change.after), webhook_secret_name(writer.app)

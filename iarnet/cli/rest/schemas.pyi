@@ -2232,6 +2232,7 @@ class ProviderCapabilities(TypedDict):
     container_options: NotRequired[list[str] | None]
     gateway: NotRequired[bool]
     native_services: NotRequired[bool]
+    cert_manager: NotRequired[bool]
     tunnels: NotRequired[bool]
     firewall: NotRequired[list[Literal['allow-app', 'restrict-sources', 'deny-egress']]]
     self_healing: NotRequired[bool]

@@ -67,6 +67,7 @@ def describe_networking(options: KubernetesOptions) -> dict[str, object]:
         # A node port hides the client's address unless it is reached on the pod's own node.
         firewall += ["deny-egress"] if port_range else ["restrict-sources", "deny-egress"]
     networking = {"native_services": True, "publish_ports": True, "app_networks": False}
+    networking["cert_manager"] = bool(options.cert_manager_issuer)
     return networking | {"host_port_range": port_range, "firewall": tuple(firewall)}
 
 

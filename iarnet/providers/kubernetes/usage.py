@@ -61,7 +61,7 @@ class UsageReader:
         ]
 
     async def _list_metrics(self) -> Sequence[Object]:
-        """Return what the Metrics API has, and update `source`."""
+        """Return the pod metrics of the Metrics API, and update `source`."""
         client, names = self._cluster.client, self._cluster.names
         try:
             metrics = await client.list(POD_METRICS, names.shared_namespace or None, labels=names.selector())

@@ -76,6 +76,8 @@ def _choose_hint(
             f"Compare the constraints with `iarnet providers ls`. To lift one, run `iarnet retry {app} --set "
             "COMPONENT.placement.FIELD=any`. A component cannot leave its volumes."
         )
+    if "capabilities" in filters:
+        return "Remove what the provider does not support, or use a provider that supports it."
     if len({demand.pinned for demand in group if demand.pinned}) > 1:
         return f"Their data must be on one provider. `iarnet volumes ls {app}` shows where it is."
     return _NO_PROVIDER_HINT if filters <= {"status"} else "Free up capacity, or add a provider."

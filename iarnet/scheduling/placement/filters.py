@@ -7,6 +7,7 @@ from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.scheduling.placement.affinity import matches_term
+from iarnet.scheduling.placement.capabilities import describe_unmet
 from iarnet.scheduling.placement.capacity import (
     MACHINE_RESOURCES,
     count_fitting_instances,
@@ -85,21 +86,13 @@ def filter_by_labels(demands: Sequence[PlacementDemand], state: ProviderState) -
 
 
 def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
-    """Reject a provider that lacks volumes, published ports or another feature that a component needs."""
+    """Reject a provider that lacks a capability or a container option that a component uses."""
     supported = state.info.capabilities
     for demand in demands:
-        if demand.needs_volumes and not supported.volumes:
-            return f"{demand.component} needs a volume, but the provider does not support volumes"
-        if demand.needs_publish and not supported.publish_ports:
-            return f"{demand.component} publishes a port, but the provider cannot publish ports"
-        if demand.needs_port_forwarding and not supported.port_forwarding:
-            return f"{demand.component} has ports, which the provider cannot forward"
-        if demand.needs_disk_limit and supported.disk_limit == "none":
-            return f"{demand.component} has a disk limit, which the provider cannot enforce"
-        if demand.needs_task_files and not supported.task_files:
-            return f"{demand.component} has input or output files, which the provider cannot transfer"
-        if missing := [kind for kind in demand.firewall if kind not in supported.firewall]:
-            return f"{demand.component} has a {missing[0]} firewall rule, which the provider cannot enforce"
+        is_home = state.info.id in demand.homes
+        required = (each for each in demand.requirements if not (each.may_stay and is_home))
+        if demand.requirements and (problem := describe_unmet(required, state.info)):
+            return f"{demand.component} {problem}"
         known = demand.container_options if supported.container_options is None else supported.container_options
         if unsupported := [name for name in demand.container_options if name not in known]:
             return f"{demand.component} sets {', '.join(unsupported)}, which the provider does not support"

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.lease import Lease
-from iarnet.models.placement import PlacementDemand, ProviderRejection
+from iarnet.models.placement import PlacementDemand, ProviderRejection, Requirement
 from iarnet.models.pod_limits import find_user_refusal
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderState
@@ -67,6 +67,12 @@ def build_task_demand(
     if constraints.affinity or constraints.anti_affinity:
         terms = {key: qualify_terms(project, getattr(constraints, key)) for key in ("affinity", "anti_affinity")}
         constraints = constraints.model_copy(update=terms)
+    uses = {
+        Requirement("publish_ports", "publishes a port"): spec.ports,
+        Requirement("port_forwarding", "has ports"): claim and claim.options.ports,
+        Requirement("disk_limit", "has a disk limit"): spec.resources.storage_bytes,
+        Requirement("task_files", "has input or output files"): spec.uses_files,
+    }
     return PlacementDemand(
         component="claim" if claim else "task",
         names=tuple(filter(None, (*names, array))),
@@ -74,11 +80,8 @@ def build_task_demand(
         resources=spec.resources.to_resources(),
         devices=spec.devices,
         workload=spec.type,
-        needs_disk_limit=spec.resources.storage_bytes > 0,
         container_options=("bandwidth_bps",) if spec.resources.bandwidth_bps else (),
-        needs_publish=bool(spec.ports),
-        needs_port_forwarding=bool(claim and claim.options.ports),
-        needs_task_files=spec.uses_files,
+        requirements=tuple(requirement for requirement, is_used in uses.items() if is_used),
         needs_secrets=bool(spec.secrets),
         constraints=constraints,
         pod_refusal=refusal.describe() if (refusal := find_user_refusal(spec.user)) else "",

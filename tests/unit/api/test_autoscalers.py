@@ -19,6 +19,22 @@ def with_schedule(**fields: Any) -> dict[str, Any]:
     return {"schedules": [{"cron": "0 8 * * *", "duration_s": 3600, "min_replicas": 2} | fields]}
 
 
+async def withdraw_usage(context: ApiContext, provider_id: str) -> None:
+    [state] = [each for each in await context.store.providers.list_states() if each.info.id == provider_id]
+    info = state.info.model_copy(update={"capabilities": state.info.capabilities.model_copy(update={"usage": False})})
+    await context.store.providers.save_state(state.model_copy(update={"info": info}))
+
+
+async def test_scaling_by_cpu_is_refused_where_usage_is_not_measured(
+    shop: ApiContext, client: httpx.AsyncClient
+) -> None:
+    await withdraw_usage(shop, "memory")
+    refusal = await client.put(f"{PATH}/web", json=POLICY)
+    assert (refusal.status_code, "does not measure usage" in refusal.text) == (409, True)
+    assert "iarnet apps move -a shop web" in refusal.json()["hint"]
+    assert (await client.put(f"{PATH}/web", json={"max_replicas": 3} | with_schedule())).is_success
+
+
 @pytest.mark.parametrize(
     ("component", "fields", "code", "text"),
     [

@@ -6,10 +6,12 @@ import httpx
 import pytest
 
 from api.context import ApiContext
+from iarnet.models.autoscaler import ScalingPolicy
 from iarnet.models.component import PlacementConstraints, Volume
 from iarnet.models.volume import VolumeRecord
 from tests.support.rollouts import build_rollout
 from tests.unit.api.conftest import COMMIT, DB, WEB
+from tests.unit.api.test_autoscalers import withdraw_usage
 from tests.unit.api.test_moves import add_provider
 
 PLAN = "/api/v1/providers/memory/drain-plan"
@@ -84,3 +86,11 @@ async def test_application_with_an_open_rollout_stays(client: httpx.AsyncClient,
         [],
         ["shop cannot be moved during rollout shop.2."],
     )
+
+
+async def test_provider_that_lacks_a_used_feature_is_skipped(client: httpx.AsyncClient, context: ApiContext) -> None:
+    first = (await client.get(PLAN)).json()["moves"][0]["plan"]["target"]
+    await withdraw_usage(context, first)
+    await context.store.autoscalers.save_policy("shop", "web", ScalingPolicy(max_replicas=2, cpu_percent=50))
+    assert (await client.get(PLAN)).json()["moves"][0]["plan"]["target"] != first
+    assert "web is scaled by CPU" in (await client.get(PLAN, params={"to": first})).json()["remaining"][0]["reason"]

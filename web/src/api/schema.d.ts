@@ -6351,6 +6351,7 @@ export interface components {
              *       "port_forwarding": false,
              *       "gateway": false,
              *       "native_services": false,
+             *       "cert_manager": false,
              *       "tunnels": false,
              *       "firewall": [],
              *       "self_healing": false,
@@ -8558,7 +8559,7 @@ export interface components {
          *         machines: The machines of a cluster, if the provider can see them.
          *         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
          *             to the platform unless a limit is configured.
-         *         devices: The devices that the ledger grants one by one. A cluster lists none: it only counts its GPUs.
+         *         devices: The devices that the ledger grants one by one. A cluster only counts its GPUs.
          *         counts_memory_limits: The platform counts memory limits against a quota, so a limit must equal its request.
          */
         Capacity: {
@@ -17445,6 +17446,7 @@ export interface components {
          *         task_files: It implements `TaskFiles`.
          *         written_files: It implements `WrittenFiles`.
          *         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
+         *         usage: It measures the CPU and memory usage of instances.
          *         publish_ports: It implements `HostPorts`.
          *         image_store: It implements `ImageStore`.
          *         image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)
@@ -17457,6 +17459,7 @@ export interface components {
          *         container_options: The fields of `ContainerOptions` that a component may set; null means all.
          *         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
          *         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
+         *         cert_manager: With `native_services`, the platform obtains the ACME certificates of domains.
          *         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
          *         firewall: The kinds of firewall rule that it enforces. Without `native_services`, it then implements
          *             `NetworkLookup` and, for `deny-egress`, `EgressControl`.
@@ -17567,6 +17570,11 @@ export interface components {
              * @default false
              */
             native_services: boolean;
+            /**
+             * Cert Manager
+             * @default false
+             */
+            cert_manager: boolean;
             /**
              * Tunnels
              * @default false
@@ -17850,6 +17858,7 @@ export interface components {
              *       "port_forwarding": false,
              *       "gateway": false,
              *       "native_services": false,
+             *       "cert_manager": false,
              *       "tunnels": false,
              *       "firewall": [],
              *       "self_healing": false,
