@@ -264,7 +264,7 @@ def _build_instance_usage(record: InstanceRecord, current: CurrentUsage, now: da
         if is_running and instance.started_at
         else None,
         restarts=record.restarts,
-        cpu_limit_millis=record.resources.cpu_limit_millis,
+        cpu_limit_millis=record.cpu_limit_millis,
         memory_limit_bytes=record.memory_limit_bytes or None,
         usage=(is_running and current.instances.get((instance.name, instance.provider_id))) or Usage(),
     )

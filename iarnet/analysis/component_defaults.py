@@ -162,6 +162,10 @@ def _set_resources(draft: ComponentDraft) -> None:
         memory_bytes += (count_server_processes(_command_line(draft)) - 1) * _EXTRA_PROCESS_BYTES
     if _compiles_on_start(draft):
         cpu_millis, memory_bytes = max(cpu_millis, 1000), max(memory_bytes, 1024 * MIB)
+    if limit := draft.facts.get("container", ContainerOptions()).cpu_limit_millis:  # it lowers only an estimate
+        estimate = draft.profile.resources if draft.profile else None
+        is_estimate = estimate is not None and known.cpu_millis == estimate.cpu_millis
+        cpu_millis = min(cpu_millis, max(limit, 0 if is_estimate else known.cpu_millis))
     draft.facts["resources"] = known.model_copy(
         update={
             "cpu_millis": cpu_millis,

@@ -16,6 +16,7 @@ from iarnet.analysis.declarations.iarnet_yaml import PLACEMENT_KEYS
 from iarnet.analysis.declarations.quantities import (
     command_to_argv,
     parse_bandwidth_bps,
+    parse_cpu_limit_millis,
     parse_cpu_millis,
     parse_duration_s,
     parse_entrypoint,
@@ -447,6 +448,25 @@ def _resource_setter(amount: str, parse: Callable[[str, str], int]) -> Callable[
     return override
 
 
+def _override_cpu(component: Component, value: str) -> dict[str, Any]:
+    """Set the request, and raise a lower limit to it."""
+    request, limit = parse_cpu_millis(value, "cpu_millis"), component.container.cpu_limit_millis
+    return _set_cpu(component, request, limit and max(limit, request))
+
+
+def _override_cpu_limit(component: Component, value: str) -> dict[str, Any]:
+    """Set the limit, and lower a higher request to it."""
+    request, limit = component.resources.cpu_millis, parse_cpu_limit_millis(value, "cpu_limit")
+    return _set_cpu(component, min(request, limit or request), limit)
+
+
+def _set_cpu(component: Component, request: int, limit: int) -> dict[str, Any]:
+    return {
+        "resources": component.resources.model_copy(update={"cpu_millis": request}),
+        "container": ContainerOptions.model_validate(component.container.model_dump() | {"cpu_limit_millis": limit}),
+    }
+
+
 def _override_bandwidth(component: Component, value: str) -> dict[str, Any]:
     limit = parse_bandwidth_bps(value, "bandwidth")
     return {"container": component.container.model_copy(update={"bandwidth_bps": limit})}
@@ -590,7 +610,8 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     },
     "port": _override_port,
     "publish": _override_publish,
-    "cpu": _resource_setter("cpu_millis", parse_cpu_millis),
+    "cpu": _override_cpu,
+    "cpu_limit": _override_cpu_limit,
     "memory": _resource_setter("memory_bytes", parse_memory_bytes),
     "storage": _resource_setter("storage_bytes", parse_memory_bytes),
     "gpu": _resource_setter("gpu_millis", parse_cpu_millis),

@@ -85,6 +85,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
         "resources": _drop_empty(
             {
                 "cpu": float(format_milli_units(resources.cpu_millis) or 0) or None,
+                "cpu_limit": container.cpu_limit_millis / 1000 or None,
                 "memory": None if component.memory_burst else _format_size(resources.memory_bytes),
                 "storage": _format_size(resources.storage_bytes),
                 "shared_memory": _format_size(container.shm_bytes or 0),

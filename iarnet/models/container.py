@@ -35,6 +35,8 @@ MAX_DRAIN_TIMEOUT_S = 600.0
 """The timeout for removing an instance allows for both of these maximums."""
 DEFAULT_PIDS_LIMIT = 512
 MAX_PIDS_LIMIT = 4096
+MIN_CPU_LIMIT_MILLIS, MAX_CPU_LIMIT_MILLIS = 10, 1_000_000
+"""Docker refuses a limit below the minimum."""
 MAX_FILE_BYTES = 64 * 1024
 """Maximum size of one file. Its content is included in every plan and record of a deployment."""
 MIN_BANDWIDTH_BPS = 100_000
@@ -97,6 +99,7 @@ class ContainerOptions(Value):
     when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
     paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
     `bandwidth_bps` limits the bits per second that each instance sends, and separately those that it receives.
+    `cpu_limit_millis` is the most CPU that each instance may use; 0 selects its request, but at least one core.
 
     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
     then gets the stop signal, and SIGKILL after `stop_grace_period_s`. With `restart="on-failure"`, an instance that
@@ -121,6 +124,7 @@ class ContainerOptions(Value):
     tmpfs: dict[ContainerPath, str] = {}
     code_volumes: tuple[str, ...] = ()
     shm_bytes: int = Field(default=0, ge=0)
+    cpu_limit_millis: int = Field(default=0, ge=0, le=MAX_CPU_LIMIT_MILLIS)
     pids: int = Field(default=DEFAULT_PIDS_LIMIT, ge=1, le=MAX_PIDS_LIMIT)
     bandwidth_bps: BandwidthLimit = 0
     ulimits: dict[str, Ulimit] = {}

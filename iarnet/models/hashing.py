@@ -44,7 +44,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         *("network", "hostname", "domain", "extra_hosts", "dns", "dns_search", "dns_options", "init", "tty", "stdin"),
         *("stop_signal", "stop_grace_period_s", "read_only", "tmpfs", "shm_bytes", "pids", "ulimits", "sysctls"),
         *("groups", "cap_drop", "oom_score", "runtime", "labels", "code_volumes", "drain_timeout_s"),
-        *("bandwidth_bps", "restart"),
+        *("bandwidth_bps", "restart", "cpu_limit_millis"),
     ),
     "EnvVar": ("name", "value", "secret", "required"),
     "ContainerFile": ("name", "path", "value", "secret", "mode", "uid", "gid"),

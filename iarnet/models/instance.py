@@ -139,7 +139,9 @@ class InstanceSpec(Value):
     @property
     def cpu_limit_millis(self) -> int:
         """The most CPU that the instance may use. A task is held to its request, and a component can burst."""
-        return self.resources.cpu_millis if is_task_app(self.app) else self.resources.cpu_limit_millis
+        if is_task_app(self.app):
+            return self.resources.cpu_millis
+        return self.resources.get_cpu_limit(self.container.cpu_limit_millis)
 
     @property
     def memory_limit_bytes(self) -> int:
@@ -172,7 +174,7 @@ class Instance(Value):
     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
     `preemption` says for which work the owner of a peer's provider stops it.
     `notes` are for the user, and only the result of deploying the instance has any.
-    `memory_limit_bytes` is the limit that its provider enforces, or 0 if that is not reported.
+    `memory_limit_bytes` and `cpu_limit_millis` are the limits that its provider enforces, or 0 if not reported.
     `problems` holds the latest of each kind that was observed, also before a restart. Only a stored instance has any.
     """
 
@@ -197,6 +199,7 @@ class Instance(Value):
     exit_code: int | None = None
     oom_killed: bool = False
     memory_limit_bytes: int = Field(default=0, ge=0, le=2**63)
+    cpu_limit_millis: int = Field(default=0, ge=0, le=2**63)
     exceeded_disk_limit: bool = False
     storage_stop: str = Field(default="", max_length=200)
     is_restarting: bool = False
@@ -261,6 +264,12 @@ class InstanceRecord(NamedTuple):
     resources: Resources
     restarts: int
     is_complete: bool = False
+    declared_cpu_limit_millis: int = 0
+
+    @property
+    def cpu_limit_millis(self) -> int:
+        """The most CPU that the instance may use."""
+        return self.instance.cpu_limit_millis or self.resources.get_cpu_limit(self.declared_cpu_limit_millis)
 
     @property
     def memory_limit_bytes(self) -> int:

@@ -27,7 +27,8 @@ class Lease(Value):
     against the provider only once the parent has ended.
 
     `bandwidth_bps` is the instance's bandwidth limit in bits per second, or 0 if it has none. It is not a capacity of
-    the provider or of an allocation; only quotas sum it.
+    the provider or of an allocation; only quotas sum it. The same holds for `cpu_limit_millis`, which is 0 unless
+    the component sets it.
 
     `memory_headroom_bytes` is what the instance may use above its reservation. The ledger lowers the requested amount
     to what is available (decision 0283). It is not a capacity either.
@@ -45,6 +46,7 @@ class Lease(Value):
     instance: str
     resources: Resources
     bandwidth_bps: int = 0
+    cpu_limit_millis: int = 0
     memory_headroom_bytes: int = 0
     device_needs: DeviceNeeds = DeviceNeeds()
     devices: tuple[DeviceGrant, ...] = ()

@@ -21,6 +21,7 @@ PEER_CONTAINER_OPTIONS = (
     *("network", "hostname", "domain", "extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin"),
     *("stop_signal", "stop_grace_period_s", "drain_timeout_s", "read_only", "tmpfs", "code_volumes", "shm_bytes"),
     *("pids", "ulimits", "sysctls", "groups", "cap_drop", "oom_score", "labels", "bandwidth_bps", "restart"),
+    "cpu_limit_millis",
 )
 """The allowed fields of `ContainerOptions`. Without `dns`, because the engine may query it from the host."""
 

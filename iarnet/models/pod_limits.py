@@ -9,7 +9,7 @@ from iarnet.models.instance import InstanceSpec
 POD_CONTAINER_OPTIONS = (
     *("extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin", "stop_grace_period_s", "drain_timeout_s"),
     *("read_only", "tmpfs", "code_volumes", "shm_bytes", "sysctls", "groups", "cap_drop", "runtime", "labels"),
-    "bandwidth_bps",
+    *("bandwidth_bps", "cpu_limit_millis"),
     "restart",  # Most Compose workers have `on-failure`. One that does exit fails with a hint to make it a job.
 )
 """The fields of `ContainerOptions` that a pod can honor."""

@@ -133,7 +133,7 @@ def measure_lease(lease: Lease) -> QuotaAmounts:
     resources = lease.resources
     can_burst = not is_task_app(lease.app) or is_job_instance(lease.instance)
     return QuotaAmounts(
-        cpu_millis=resources.cpu_limit_millis if can_burst else resources.cpu_millis,
+        cpu_millis=resources.get_cpu_limit(lease.cpu_limit_millis) if can_burst else resources.cpu_millis,
         memory_bytes=resources.memory_bytes,
         gpu_millis=math.ceil(resources.gpu_millis / WHOLE_DEVICE_MILLIS) * WHOLE_DEVICE_MILLIS,
         storage_bytes=resources.storage_bytes,

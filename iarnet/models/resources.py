@@ -24,10 +24,9 @@ class Resources(Value):
     storage_bytes: int = Field(default=0, ge=0)
     gpu_millis: int = Field(default=0, ge=0)
 
-    @property
-    def cpu_limit_millis(self) -> int:
-        """The most CPU that an instance with these resources may use: it can burst to a whole core."""
-        return max(_CPU_BURST_MILLIS, self.cpu_millis)
+    def get_cpu_limit(self, declared_millis: int = 0) -> int:
+        """Return the CPU limit in millicores: the declared one or else a core, but at least the request."""
+        return max(declared_millis or _CPU_BURST_MILLIS, self.cpu_millis)
 
     def __add__(self, other: "Resources") -> "Resources":
         return Resources(**{k: getattr(self, k) + getattr(other, k) for k in _KINDS})

@@ -9,7 +9,7 @@ from iarnet.models.variables import ALL_COMPONENTS
 from iarnet.models.volume import build_volume_key
 from iarnet.models.workflow_io import ChangeRequest
 
-_SCALING_FIELDS = ("replicas", "cpu", "memory", "storage", "gpu", "bandwidth")
+_SCALING_FIELDS = ("replicas", "cpu", "cpu_limit", "memory", "storage", "gpu", "bandwidth")
 
 
 def build_partial_revision(new: Revision, selected: Collection[str], old: Revision) -> Revision:

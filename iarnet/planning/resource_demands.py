@@ -74,6 +74,7 @@ def deployment_leases(
             instance=op.spec.name,
             resources=op.spec.resources,
             bandwidth_bps=op.spec.container.bandwidth_bps,
+            cpu_limit_millis=op.spec.container.cpu_limit_millis,
             memory_headroom_bytes=op.spec.request_memory_headroom(states[op.provider_id].capacity),
             state="reserved",
             epoch=epoch,

@@ -116,6 +116,7 @@ def _insert_instances(connection: Connection, state: AppState, now: datetime) ->
         connection.execute(tables.instances.insert(), where | values)
         lease = {"component": spec.component, "instance": spec.name, "state": "active", "resources": spec.resources}
         lease["bandwidth_bps"] = spec.container.bandwidth_bps
+        lease["cpu_limit_millis"] = spec.container.cpu_limit_millis
         import_lease(connection, Lease.model_validate({"id": spec.name} | where | lease), now)
     for port in state.ports:
         insert_if_absent(connection, tables.ports, {"app": app, **dict(port)})

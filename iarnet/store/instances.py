@@ -115,6 +115,7 @@ class SqlInstanceRepository:
                     row.spec.resources,
                     row.restarts,
                     is_complete=row.instance is not None and row.spec.is_completed_by(row.instance),
+                    declared_cpu_limit_millis=row.spec.container.cpu_limit_millis,
                 )
                 for row in select_rows(connection, _ALL, app=app)
             ]

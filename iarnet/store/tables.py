@@ -494,6 +494,7 @@ leases = Table(
     Column("is_claim", Boolean),
     Column("bandwidth_bps", BigInteger, nullable=False, server_default="0"),
     Column("project", Text, nullable=False, index=True, server_default="default"),
+    Column("cpu_limit_millis", BigInteger, nullable=False, server_default="0"),
     Column("memory_headroom_bytes", BigInteger, nullable=False, server_default="0"),
 )
 

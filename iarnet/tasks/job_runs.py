@@ -91,6 +91,8 @@ def build_job_instance(task: Task, template: InstanceSpec, command: Sequence[str
     variables |= {"IARNET_JOB_DUE_AT": f"{due_at:%Y-%m-%dT%H:%M:%SZ}" if due_at else ""}
     own = (EnvVar(name=name, value=value) for name, value in variables.items() if value)
     options = {"hostname": None, "tty": False, "stdin": False, "stop_grace_period_s": task.spec.stop_grace_period_s}
+    # A quota counts a run with the default limit.
+    options["cpu_limit_millis"] = min(template.container.cpu_limit_millis, template.resources.get_cpu_limit())
     changes = {
         "name": attempt.instance,
         "kind": "job",

@@ -22,6 +22,7 @@ from iarnet.errors import (
 )
 from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.models.component import EnvVar, HealthCheck, Volume
+from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import LogQuery, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.provider import LOCAL_PROVIDER_ID
@@ -153,6 +154,8 @@ async def test_ledger_enforces_the_limit_per_peer_and_the_capacity(client: Clien
         (running,) = await ann.provider.list_instances("")
         with pytest.raises(SpecMismatch):
             await ann.deploy(build_spec(running.component, memory_mib=8), {})
+        with pytest.raises(InsufficientCapacity, match="its cpu_limit is 900"):
+            await ann.deploy(build_spec("d", container=ContainerOptions(cpu_limit_millis=900_000)), {})
         with pytest.raises(InsufficientCapacity, match="on applications per peer"):
             await ann.provider.ensure_network("blog")
 

@@ -12,6 +12,7 @@ from iarnet.analysis.declarations.compose import service_fields as compose
 from iarnet.analysis.declarations.quantities import (
     command_to_argv,
     parse_bandwidth_bps,
+    parse_cpu_limit_millis,
     parse_cpu_millis,
     parse_duration_s,
     parse_memory_bytes,
@@ -161,6 +162,11 @@ def _add_container_limits(declared: DeclaredComponent, spec: dict[str, YamlNode]
             options: ContainerOptions = declared.facts.get("container", ContainerOptions())
             declared.facts["container"] = options.model_copy(update={field: parse(node.text(key), node.where)})
             declared.evidence.append(FieldEvidence(key, node.text(key), node.path, node.line))
+    if (
+        "cpu_limit" in resources
+        and 0 < declared.facts["container"].cpu_limit_millis < _resources(spec["resources"]).cpu_millis
+    ):
+        raise resources["cpu_limit"].error("cpu_limit is lower than cpu.", "Raise cpu_limit, or lower cpu.")
 
 
 def _add_rollout(declared: DeclaredComponent, shared: YamlNode | None, own: YamlNode | None) -> None:
@@ -477,6 +483,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
 }
 _CONTAINER_LIMITS: dict[str, tuple[str, Callable[[str, str], int]]] = {
     "bandwidth": ("bandwidth_bps", parse_bandwidth_bps),
+    "cpu_limit": ("cpu_limit_millis", parse_cpu_limit_millis),
     "shared_memory": ("shm_bytes", parse_memory_bytes),
 }
 _SHUTDOWN_KEYS = ("drain_timeout", "stop_grace_period")

@@ -9,7 +9,7 @@ import shlex
 from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import HealthCheck
-from iarnet.models.container import require_valid_bandwidth
+from iarnet.models.container import MAX_CPU_LIMIT_MILLIS, MIN_CPU_LIMIT_MILLIS, require_valid_bandwidth
 from iarnet.models.quantity import parse_bandwidth
 from iarnet.models.release_phase import ReleasePhase
 
@@ -35,6 +35,19 @@ def is_memory_only_reserved(resources: YamlNode | None) -> bool:
     """Return whether the `resources` of Compose or Kubernetes reserve memory without limiting it."""
     is_reserved = any(get_yaml_node(resources, key, "memory") for key in ("reservations", "requests"))
     return is_reserved and not get_yaml_node(resources, "limits", "memory")
+
+
+def parse_cpu_limit_millis(text: str, where: str) -> int:
+    """Parse a CPU limit as `parse_cpu_millis` does. 0 selects the default."""
+    millis = parse_cpu_millis(text, where)
+    is_zero = not text.strip().strip("0.m")
+    if not (is_zero or MIN_CPU_LIMIT_MILLIS <= millis <= MAX_CPU_LIMIT_MILLIS):
+        raise InvalidComponent(
+            f"A CPU limit must be between {MIN_CPU_LIMIT_MILLIS}m and {MAX_CPU_LIMIT_MILLIS // 1000} cores.",
+            where=where,
+            hint="Use a value such as 0.5 or 500m, or 0 for the default.",
+        )
+    return millis
 
 
 def parse_cpu_millis(text: str, where: str) -> int:

@@ -18,7 +18,9 @@ from iarnet.models.setting_change import Section, SettingChange
 from iarnet.models.variables import ALL_COMPONENTS
 
 # The overrides whose names differ from the keys of a component.
-_OVERRIDE_PATHS = {"port": "ports"} | {k: f"resources.{k}" for k in ("cpu", "memory", "storage", "gpu", "bandwidth")}
+_OVERRIDE_PATHS = {"port": "ports"} | {
+    k: f"resources.{k}" for k in ("cpu", "cpu_limit", "memory", "storage", "gpu", "bandwidth")
+}
 
 
 def diff_settings(

@@ -71,6 +71,11 @@ class PeerAccounting:
             priority=spec.priority,
             preemptible=spec.preemptible,
         ).model_copy(update={"is_claim": spec.is_claim, "bandwidth_bps": spec.container.bandwidth_bps})
+        entry = entry.model_copy(update={"cpu_limit_millis": spec.container.cpu_limit_millis})
+        # Every instance may burst to one core. A higher limit must be within what the owner lends.
+        if spec.cpu_limit_millis > max(spec.resources.get_cpu_limit(), self._policy.resources.cpu_millis):
+            limit, total = map(format_milli_units, (spec.cpu_limit_millis, self._policy.resources.cpu_millis))
+            raise self._limit_error(entry, "cpu", f"its cpu_limit is {limit}, and the most is {total}")
         if spec.memory_burst:
             headroom = spec.request_memory_headroom((await self.get_state(lease.scope.provider_id)).capacity)
             # The borrower's own grant is within the quota of its project.

@@ -39,7 +39,7 @@ _REJECTION_HINTS = (
         "minimum memory limit",
         "A number without a unit means bytes. Add a unit: `iarnet retry APP --set COMPONENT.memory=512MiB`.",
     ),
-    ("range of cpus", "Request no more CPUs than the host has: `iarnet retry APP --set COMPONENT.cpu=1`."),
+    ("range of cpus", "Request no more CPUs than the host has: `iarnet retry APP --set COMPONENT.cpu_limit=1`."),
 )
 _DEFAULT_REJECTION_HINT = (
     "Correct the option that the engine names in the repository's Compose file or manifest and deploy again,"

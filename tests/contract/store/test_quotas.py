@@ -172,6 +172,14 @@ async def test_each_resource_is_limited(store: SqlStore, field: str) -> None:
         await store.ledger.reserve([replica(1, 2, **needs)], LIMITS)
 
 
+async def test_declared_cpu_limit_counts_toward_the_quota(store: SqlStore) -> None:
+    await store.quotas.save("lab", Quota(cpu_millis=3000))
+    await store.ledger.reserve([replica(1, 0).model_copy(update={"cpu_limit_millis": 2500})], LIMITS)
+    assert (await read_use(store)).cpu_millis == 2500
+    with pytest.raises(QuotaExceeded):
+        await store.ledger.reserve([replica(1, 1)], LIMITS)
+
+
 def bursting(revision: int, number: int = 0) -> Lease:
     return replica(revision, number, mib=200).model_copy(update={"memory_headroom_bytes": 2 * GIB})
 

@@ -25,6 +25,13 @@ async def harness() -> AsyncIterator[DockerHarness]:
         yield docker
 
 
+async def test_applies_the_cpu_limit(harness: DockerHarness) -> None:
+    script = "cat /sys/fs/cgroup/cpu.max 2> /dev/null || cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us"
+    options = ContainerOptions(cpu_limit_millis=700)
+    output = await _run_to_completion(harness, container=options, command=("sh", "-c", script))
+    assert output[0].split()[0] == "70000"
+
+
 async def test_applies_container_options(harness: DockerHarness) -> None:
     options = ContainerOptions(
         hostname="front",

@@ -10387,6 +10387,7 @@ export interface components {
              *       "tmpfs": {},
              *       "code_volumes": [],
              *       "shm_bytes": 0,
+             *       "cpu_limit_millis": 0,
              *       "pids": 512,
              *       "bandwidth_bps": 0,
              *       "ulimits": {},
@@ -10829,6 +10830,7 @@ export interface components {
          *     when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
          *     paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
          *     `bandwidth_bps` limits the bits per second that each instance sends, and separately those that it receives.
+         *     `cpu_limit_millis` is the most CPU that each instance may use; 0 selects its request, but at least one core.
          *
          *     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
          *     then gets the stop signal, and SIGKILL after `stop_grace_period_s`. With `restart="on-failure"`, an instance that
@@ -10919,6 +10921,11 @@ export interface components {
              * @default 0
              */
             shm_bytes: number;
+            /**
+             * Cpu Limit Millis
+             * @default 0
+             */
+            cpu_limit_millis: number;
             /**
              * Pids
              * @default 512
@@ -12163,6 +12170,7 @@ export interface components {
              *       "tmpfs": {},
              *       "code_volumes": [],
              *       "shm_bytes": 0,
+             *       "cpu_limit_millis": 0,
              *       "pids": 512,
              *       "bandwidth_bps": 0,
              *       "ulimits": {},
@@ -14113,7 +14121,7 @@ export interface components {
          *     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
          *     `preemption` says for which work the owner of a peer's provider stops it.
          *     `notes` are for the user, and only the result of deploying the instance has any.
-         *     `memory_limit_bytes` is the limit that its provider enforces, or 0 if that is not reported.
+         *     `memory_limit_bytes` and `cpu_limit_millis` are the limits that its provider enforces, or 0 if not reported.
          *     `problems` holds the latest of each kind that was observed, also before a restart. Only a stored instance has any.
          */
         Instance: {
@@ -14207,6 +14215,11 @@ export interface components {
              * @default 0
              */
             memory_limit_bytes: number;
+            /**
+             * Cpu Limit Millis
+             * @default 0
+             */
+            cpu_limit_millis: number;
             /**
              * Exceeded Disk Limit
              * @default false
@@ -14411,6 +14424,7 @@ export interface components {
              *       "tmpfs": {},
              *       "code_volumes": [],
              *       "shm_bytes": 0,
+             *       "cpu_limit_millis": 0,
              *       "pids": 512,
              *       "bandwidth_bps": 0,
              *       "ulimits": {},

@@ -523,6 +523,8 @@ class _ProjectTranslator:
                 read_env_file(self.files, to_repository_path(node.raw) or "") or {}
             )
         container = container_options.parse_container_options(container_spec, labels, mounts.tmpfs)
+        if cpu_limit := service_fields.parse_cpu_limit(spec.get("deploy")):
+            container = container.model_copy(update={"cpu_limit_millis": cpu_limit})
         for file in declared.facts.get("files", ()) if container.read_only else ():
             if dirname(file.path) == "/":
                 message = (

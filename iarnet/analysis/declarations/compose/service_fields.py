@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.quantities import (
+    parse_cpu_limit_millis,
     parse_cpu_millis,
     parse_duration_s,
     parse_memory_bytes,
@@ -188,20 +189,28 @@ _TIMINGS = {"interval": "interval_s", "timeout": "timeout_s", "start_period": "s
 
 
 def parse_resources(node: YamlNode) -> Resources | None:
-    """Parse `deploy.resources`. Limits take precedence over reservations; unspecified amounts are zero."""
+    """Parse `deploy.resources`. The limit takes precedence for memory, and the reservation for CPU."""
     spec = node.mapping("deploy")
     declared = spec["resources"].mapping("deploy.resources") if "resources" in spec else {}
     cpu = memory = gpus = 0
     for section in ("reservations", "limits"):
         amounts = declared[section].mapping(section) if section in declared else {}
         if "cpus" in amounts:
-            cpu = parse_cpu_millis(amounts["cpus"].text("cpus"), amounts["cpus"].where)
+            cpu = cpu or parse_cpu_millis(amounts["cpus"].text("cpus"), amounts["cpus"].where)
         if "memory" in amounts:
             memory = parse_memory_bytes(amounts["memory"].text("memory"), amounts["memory"].where)
         gpus += _count_gpus(amounts["devices"]) if "devices" in amounts else 0
     if not (cpu or memory or gpus):
         return None
     return Resources(cpu_millis=cpu, memory_bytes=memory, gpu_millis=gpus * 1000)
+
+
+def parse_cpu_limit(node: YamlNode | None) -> int:
+    """Return the CPU limit under `deploy` in millicores, or 0 if it is missing or equals the default limit."""
+    if node is None or (found := get_yaml_node(node, "resources", "limits", "cpus")) is None:
+        return 0
+    limit = parse_cpu_limit_millis(found.text("cpus"), found.where)
+    return 0 if limit == (parse_resources(node) or Resources()).get_cpu_limit() else limit
 
 
 def _count_gpus(node: YamlNode) -> int:

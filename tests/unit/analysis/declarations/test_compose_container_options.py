@@ -107,12 +107,13 @@ def test_gpus_and_jobs() -> None:
 
 @pytest.mark.parametrize(
     ("quota", "period", "millis"),
-    [(50_000, "0", 500), (50_000, "0s", 500), (50_000, "25ms", 2000), (0, "0", 250), (-1, "50000", 250)],
+    [(50_000, "0", 500), (50_000, "0s", 500), (50_000, "25ms", 2000), (0, "0", 0), (-1, "50000", 0)],
 )
 def test_zero_cpu_period_and_quota_are_unset(quota: int, period: str, millis: int) -> None:
     reserved = "deploy: {resources: {reservations: {cpus: '0.25'}}}"
     found = service_facts(f"cpu_quota: {quota}\ncpu_period: {period}\n{reserved}")
-    assert found["resources"].cpu_millis == millis  # type: ignore[attr-defined]
+    assert found["resources"].cpu_millis == 250  # type: ignore[attr-defined]
+    assert getattr(found.get("container"), "cpu_limit_millis", 0) == millis
 
 
 def test_configs_and_secrets_are_files() -> None:
