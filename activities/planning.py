@@ -23,7 +23,7 @@ from iarnet.apps.prepare.image_pins import (
     list_updated_components,
     require_deliverable_updates,
 )
-from iarnet.apps.prepare.images import check_image_access, plan_builds
+from iarnet.apps.prepare.images import check_admission, check_image_access, plan_builds
 from iarnet.apps.prepare.network_plan import NetworkPlan, NetworkPlanner
 from iarnet.apps.prepare.placement import PlacementResult
 from iarnet.apps.prepare.provider_selection import ProviderSelector
@@ -452,6 +452,8 @@ class PlanningActivities:
             await check_image_access(operations, snapshot.actual, self._images, project)
         engines = self._images if isinstance(self._images, BuildEngines) else None
         operations = await plan_builds(operations, self._providers, snapshot.states, engines, snapshot.actual)
+        if not prepare.compensation:
+            await check_admission(operations, self._providers, snapshot.states, engines)
         if not (prepare.compensation or request.cause in _CAUSES_WITHOUT_NEW_IMAGES):
             selected = [c for c in revision.components if _is_in_scope(c.name, placed)]
             architectures = {snapshot.states[id].info.architecture for id in placed.placement.provider_ids}

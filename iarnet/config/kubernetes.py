@@ -70,6 +70,19 @@ class KubernetesOptions(Value):
     tolerations: tuple[_Toleration, ...] = Field(
         default=(), description="taints that instances tolerate, each as `KEY[=VALUE][:EFFECT]`"
     )
+    service_account: _OptionalName = Field(
+        default="", description="existing ServiceAccount of all pods, for workload identity; empty uses `default`"
+    )
+    priority_class: _OptionalName = Field(
+        default="", description="PriorityClass of all pods; empty uses the cluster's default"
+    )
+    zone_spread: Literal["none", "preferred", "required"] = Field(
+        default="none",
+        description="even spread of a component's replicas over zones: `none`, `preferred` or `required`",
+    )
+    runtime_classes: tuple[_Name, ...] = Field(
+        default=(), description="RuntimeClasses that a component may select with `runtime`; empty allows all"
+    )
     storage_class: _OptionalName = Field(
         default="", description="StorageClass of volumes; empty uses the cluster's default"
     )
@@ -114,9 +127,11 @@ class KubernetesOptions(Value):
     )
 
     @model_validator(mode="after")
-    def _reject_unreachable_pull_secrets(self) -> Self:
+    def _reject_objects_of_a_shared_namespace(self) -> Self:
         if self.pull_secrets and self.namespace_per_app:
             raise ValueError("pull_secrets cannot be used with namespace_per_app: a new namespace has no Secrets")
+        if self.service_account and self.namespace_per_app:
+            raise ValueError("service_account cannot be used with namespace_per_app: a new namespace lacks it")
         return self
 
     @model_validator(mode="after")

@@ -62,6 +62,7 @@ class ImageDescription:
         id: The digest of its configuration.
         digest: The digest of its manifest or index, if a registry described it.
         is_pulled: An engine has it from the repository that its name refers to, so others can pull it too.
+        user: Its `USER`, or "" for root.
     """
 
     id: str
@@ -70,6 +71,7 @@ class ImageDescription:
     labels: Mapping[str, str] = field(default_factory=dict)
     digest: str = ""
     is_pulled: bool = False
+    user: str = ""
 
 
 def parse_registry(image: str) -> str:

@@ -691,6 +691,23 @@ class Shareable(Protocol):
 
 
 @runtime_checkable
+class AdmissionControl(Protocol):
+    """A provider whose platform has rules of its own for users and resources."""
+
+    async def check_admission(self, spec: InstanceSpec, source: ImageSource | None) -> None:
+        """Raise the `ProviderRefused` that deploying an instance would raise for these rules, if it is known now."""
+        ...
+
+    async def find_volume_user(self, spec: InstanceSpec, source: ImageSource | None) -> str | None:
+        """Return the `UID[:GID]` of a helper that fills new volumes for an instance, or None to leave it as root.
+
+        Raises:
+            ProviderRefused: The instance needs root, which the platform does not allow.
+        """
+        ...
+
+
+@runtime_checkable
 class AccessCheck(Protocol):
     """A provider whose account may be allowed only some of its operations."""
 

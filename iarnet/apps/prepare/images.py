@@ -1,15 +1,16 @@
-"""The check that each new instance's image can reach its provider, and the builds that this takes."""
+"""The checks that each new instance and its image can reach their provider, and the builds that this takes."""
 
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 
-from iarnet.errors import IarnetError, ImageUnavailable
+from iarnet.errors import IarnetError, ImageUnavailable, ProviderUnavailable
 from iarnet.models.image import is_locally_built
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation
 from iarnet.models.provider import ProviderInfo, ProviderState
-from iarnet.providers.base import BuildEngines, ImageAccess, ImageSource, Providers
+from iarnet.providers.base import AdmissionControl, BuildEngines, ImageAccess, ImageSource, Providers
 from iarnet.providers.capabilities import get_registry_images
 
 
@@ -30,6 +31,22 @@ async def check_image_access(
                 error.component = error.component or spec.component
                 raise
             checked.add(spec.image)
+
+
+async def check_admission(
+    operations: Iterable[Operation],
+    providers: Providers,
+    states: Mapping[str, ProviderState],
+    engines: BuildEngines | None,
+) -> None:
+    """Check new instances against the rules of their clusters. Raises as `AdmissionControl.check_admission`."""
+    specs = {(op.provider_id, op.spec.component): op.spec for op in operations if op.kind == "deploy" and op.spec}
+    for (id, _), spec in specs.items():
+        info = states[id].info
+        # Looking up a peer's provider would connect to it.
+        if not info.node_id and isinstance(provider := providers.get(id), AdmissionControl):
+            with suppress(ProviderUnavailable):  # the deployment waits for it, and checks again
+                await provider.check_admission(spec, engines.for_architecture(info.architecture) if engines else None)
 
 
 async def plan_builds(

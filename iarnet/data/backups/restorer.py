@@ -256,7 +256,10 @@ class Restorer:
         for part in parts:
             key = derive_scratch_key(restore.scratch_component, part.volume)
             helper = _build_helper(restore, holder.instance.provider_id, [key], holder.spec.resources.storage_bytes)
-            async with self.helpers.open(helper) as mounted, aclosing(repository.read(part.stream)) as data:
+            async with (
+                self.helpers.open(helper, holder.spec) as mounted,
+                aclosing(repository.read(part.stream)) as data,
+            ):
                 await mounted.import_archive(key, data)
                 reports[part.volume] = await mounted.check_sqlite(key)
         return reports

@@ -10,6 +10,8 @@ A copy transfers only the changed blocks. The target's `index` goes to the sourc
 goes to the target's `receive`. Every pass reads all data, because file times miss writes through a memory mapping.
 
 A *mirror* is such a copy between the roots of one helper. It skips a file if `_find_cutoff_ns` shows that to be safe.
+
+An agent that is not root owns everything that it writes, so a copy to it neither keeps nor compares owners.
 """
 
 import ctypes
@@ -65,6 +67,8 @@ PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;
 CREATE TABLE IF NOT EXISTS segments (path BLOB, start INTEGER, digests BLOB, PRIMARY KEY (path, start));
 CREATE TABLE IF NOT EXISTS files (path BLOB PRIMARY KEY, version TEXT, pass INTEGER) WITHOUT ROWID;
 """
+# The path of no entry. In an index, it says that the target cannot set owners.
+_UNPRIVILEGED_MARKER = "unprivileged"
 _TAR = ("tar", "--numeric-owner", "--acls", "--xattrs", "--xattrs-include=user.*", "--file=-")
 
 Entry = dict[str, Any]
@@ -124,16 +128,23 @@ class Channel:
 
 
 class Checksum:
-    """The SHA-256 of a tree's names, content, links, owners, modes, attributes and times in whole seconds."""
+    """The SHA-256 of a tree's names, content, links, owners, modes, attributes and times in whole seconds.
 
-    def __init__(self) -> None:
+    Without `has_owners`, it omits what only root can set: the owners, and the metadata of the roots themselves.
+    """
+
+    def __init__(self, *, has_owners: bool) -> None:
+        self._has_owners = has_owners
         self._hash = hashlib.sha256()
         self._files = self._size_bytes = 0
 
     def add_entry(self, entry: Entry) -> None:
         """Add the next entry of the walk."""
         fields = {key: value for key, value in entry.items() if key not in ("names", "version", "ctime_ns")}
-        self._hash.update(json.dumps(fields | {"mtime_ns": entry["mtime_ns"] // 10**9}, sort_keys=True).encode())
+        fields["mtime_ns"] //= 10**9
+        if not self._has_owners:
+            fields = fields | {"owner": None} if "/" in entry["path"] else {"path": entry["path"]}
+        self._hash.update(json.dumps(fields, sort_keys=True).encode())
         self._files += entry["kind"] == "file"
         self._size_bytes += entry.get("size", 0)
 
@@ -162,7 +173,7 @@ class Agent:
 
     def checksum(self) -> dict[str, Any]:
         """Read everything, and return its checksum."""
-        checksum = Checksum()
+        checksum = Checksum(has_owners=_is_root())
         for entry, descriptor in walk_roots(self._roots):
             checksum.add_entry(entry)
             for offset in _list_segments(descriptor, entry.get("size", 0)):
@@ -177,6 +188,8 @@ class Agent:
 
     def index(self) -> dict[str, Any]:
         """Write the digests of all blocks. Offset -1 says that a file exists."""
+        if not _is_root():
+            self._channel.send_message({"path": _UNPRIVILEGED_MARKER, "offset": -1})
         for entry, descriptor in walk_roots(self._roots):
             if entry["kind"] == "file":
                 self._channel.send_message({"path": entry["path"], "offset": -1})
@@ -198,10 +211,11 @@ class Agent:
 
     def send(self) -> dict[str, Any]:
         """Write every entry, and the blocks that differ from the loaded index, which is then outdated."""
-        checksum, versions, sent_bytes = Checksum(), hashlib.sha256(), 0
+        versions, sent_bytes = hashlib.sha256(), 0
         path = (self._state / "index").replace(self._state / f"index.{os.getpid()}")
         try:
             with closing(sqlite3.connect(path)) as index:
+                checksum = Checksum(has_owners=not _is_indexed(index, _UNPRIVILEGED_MARKER))
                 for entry, descriptor in walk_roots(self._roots):
                     checksum.add_entry(entry)
                     versions.update(entry["version"].encode())
@@ -296,7 +310,7 @@ class Agent:
                 source, mount = staging + request["directory"], staging + request["mount"]
                 if os.path.realpath(source) != source or not os.path.exists(source):
                     return {}
-                if is_empty:
+                if is_empty and _is_root():
                     os.chown(root, os.stat(mount).st_uid, os.stat(mount).st_gid)
                     shutil.copymode(mount, root)
                 _remove_siblings(source, mount)
@@ -310,7 +324,10 @@ class Agent:
         return {"has_conflicts": has_conflicts}
 
     def _unpack(self) -> None:
-        options = ("--extract", "--same-owner", "--same-permissions", "--ignore-zeros")
+        options = ["--extract", "--same-permissions", "--ignore-zeros"]
+        options.append("--same-owner" if _is_root() else "--no-same-owner")
+        if not _can_change(self._roots[0]):
+            options.append("--no-overwrite-dir")
         with suppress(BrokenPipeError), self._start_tar(options, stdin=subprocess.PIPE) as tar:
             assert tar.stdin
             while data := self._channel.read(MAX_FRAME_BYTES):
@@ -338,9 +355,8 @@ class Agent:
         return self._state / f"mirror.{Path('/proc/sys/kernel/random/boot_id').read_text().strip()}"
 
     def _send_file(self, index: sqlite3.Connection, entry: Entry, descriptor: int, checksum: Checksum) -> int:
-        path, sent_bytes = os.fsencode(entry["path"]), 0
-        known = index.execute("SELECT 1 FROM segments WHERE path = ? AND start = -1", (path,)).fetchone()
-        self._channel.send_message(entry | {"is_known": bool(known)})
+        sent_bytes = 0
+        self._channel.send_message(entry | {"is_known": _is_indexed(index, entry["path"])})
         for offset, digests, changes in _compare_segments(index, entry, descriptor):
             checksum.add_segment(offset, digests)
             for position, data in changes:
@@ -392,6 +408,8 @@ class _TreeWriter:
         elif entry["kind"] == "file":
             if not entry["is_known"]:
                 _remove(path)
+            else:
+                _allow_writing(path)
             creation = 0 if entry["is_known"] else os.O_CREAT | os.O_EXCL
             self._file = entry, os.open(path, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK | creation, 0o600)
             if os.fstat(self._file[1]).st_size != entry["size"]:
@@ -425,6 +443,7 @@ class _TreeWriter:
         if os.path.islink(path) or not os.path.isdir(path):
             _remove(path)
             os.mkdir(path, 0o700)
+        _allow_writing(path)
         for name in set(os.listdir(path)) - set(entry.pop("names")):
             _remove(f"{path}/{name}")
         self._directories.append(entry)
@@ -449,7 +468,8 @@ class _TreeWriter:
     def _close_directories(self, keep: str) -> None:
         while self._directories and self._directories[-1]["path"] != keep:
             entry = self._directories.pop()
-            _apply_metadata(self._locate(entry["path"]), entry)
+            if _can_change(path := self._locate(entry["path"])) or "/" in entry["path"]:
+                _apply_metadata(path, entry)
 
     def _locate(self, path: str) -> str:
         number, slash, rest = path.partition("/")
@@ -707,17 +727,41 @@ def _list_changed_ranges(new: bytes, old: bytes) -> Iterator[tuple[int, int]]:
 
 def _apply_metadata(path: str, entry: Entry) -> None:
     # The owner comes first, because changing it clears the set-user-ID bit.
-    os.chown(path, *entry["owner"], follow_symlinks=False)
+    os.chown(path, *(entry["owner"] if _is_root() else (-1, os.getegid())), follow_symlinks=False)
     if entry["kind"] != "symlink":
         for name in set(_list_attributes(path)) - entry["attributes"].keys():
             os.removexattr(path, name)
-        for name, value in entry["attributes"].items():
+        # An ACL comes last, because it may take away the permission to set the others.
+        for name, value in sorted(entry["attributes"].items(), reverse=True):
             os.setxattr(path, name, bytes.fromhex(value))
         os.chmod(path, entry["mode"])
     os.utime(path, ns=(entry["mtime_ns"], entry["mtime_ns"]), follow_symlinks=False)
 
 
+def _is_root() -> bool:
+    return os.geteuid() == 0
+
+
+def _can_change(path: str) -> bool:
+    """Return whether the metadata of a path can be set. A root that the kubelet has created belongs to root."""
+    return _is_root() or os.lstat(path).st_uid == os.geteuid()
+
+
+def _allow_writing(path: str) -> None:
+    """Give the owner of a read-only file or directory the access that root always has."""
+    if not _is_root() and _can_change(path) and not stat.S_ISLNK(mode := os.lstat(path).st_mode):
+        needed = stat.S_IRWXU if stat.S_ISDIR(mode) else stat.S_IRUSR | stat.S_IWUSR
+        if mode & needed != needed:
+            os.chmod(path, stat.S_IMODE(mode) | needed)
+
+
+def _is_indexed(index: sqlite3.Connection, path: str) -> bool:
+    query = "SELECT 1 FROM segments WHERE path = ? AND start = -1"
+    return index.execute(query, (os.fsencode(path),)).fetchone() is not None
+
+
 def _clear_directory(path: str) -> None:
+    _allow_writing(path)
     for name in os.listdir(path):
         _remove(f"{path}/{name}")
 
@@ -762,6 +806,10 @@ def _remove(path: str) -> None:
     try:
         os.unlink(path)
     except IsADirectoryError:
+        _allow_writing(path)
+        for parent, directories, _ in () if _is_root() else os.walk(path):
+            for name in directories:
+                _allow_writing(f"{parent}/{name}")
         shutil.rmtree(path)
     except FileNotFoundError:
         return
@@ -787,6 +835,8 @@ def main(command: str, state: str, *roots: str) -> None:
         result = getattr(Agent(channel, Path(state), roots), command)()
     except RefusalError as error:
         result = {"error": "refused", "message": str(error)}
+    except PermissionError as error:
+        result = {"error": "refused", "message": f"as user {os.geteuid()}: {ascii(str(error))[1:-1]}"}
     except (OSError, EOFError, sqlite3.Error) as error:
         is_full = isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT)
         result = {"error": "space" if is_full else "io", "message": ascii(str(error))[1:-1]}

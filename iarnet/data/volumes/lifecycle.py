@@ -23,7 +23,7 @@ from iarnet.models.resources import MIB, Resources
 from iarnet.models.volume_helper import HELPER_COMPONENT, HELPER_IMAGE, VolumeHelper
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.unconfirmed_volumes import build_unconfirmed_volume_error, select_unconfirmed_volumes
-from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.base import AdmissionControl, ImageSource, Provider, Providers
 from iarnet.providers.capabilities import get_image_store, require_exec, select_image_source
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
@@ -54,15 +54,18 @@ class VolumeHelpers:
         self._owner = owner
 
     @asynccontextmanager
-    async def open(self, helper: VolumeHelper) -> AsyncIterator[MountedVolumes]:
+    async def open(self, helper: VolumeHelper, writer: InstanceSpec | None = None) -> AsyncIterator[MountedVolumes]:
         """Run a helper for the block. Raises like `start`. One that cannot be removed now is removed later."""
         try:
-            yield await self.start(helper)
+            yield await self.start(helper, writer)
         finally:
             await asyncio.shield(self.try_remove(helper))
 
-    async def start(self, helper: VolumeHelper) -> MountedVolumes:
+    async def start(self, helper: VolumeHelper, writer: InstanceSpec | None = None) -> MountedVolumes:
         """Record and start a helper. One of an earlier attempt is replaced, which ends the commands in it.
+
+        Where root is not allowed, it runs as the user of `writer`, the instance for which it fills new volumes.
+        Without one, the provider selects the owner of the existing volumes.
 
         Raises:
             NotFound: A volume that is only to be read does not exist.
@@ -78,7 +81,7 @@ class VolumeHelpers:
         if not helper.writable:
             await self._require_volumes(provider, helper)
         try:
-            await self._deploy(provider, helper)
+            await self._deploy(provider, helper, writer)
         except ImageUnavailable as error:
             raise self._explain_missing_image(helper.provider_id, error) from error
         except StaleEpoch as error:
@@ -159,12 +162,15 @@ class VolumeHelpers:
             hint=f"Load the image on the node's engine, or set volumes.helper_image to another. {error.hint}",
         )
 
-    async def _deploy(self, provider: Provider, helper: VolumeHelper) -> None:
+    async def _deploy(self, provider: Provider, helper: VolumeHelper, writer: InstanceSpec | None) -> None:
         if image_store := get_image_store(provider):
             await image_store.ensure_image(self._image, select_image_source(self._images, provider))
         await self._store.volume_helpers.record(helper)
         epoch, _ = await self._read_epoch(helper.app)
         spec = build_helper_spec(helper, provider, image=self._image, owner=self._owner, epoch=epoch)
+        if writer and isinstance(provider, AdmissionControl):
+            user = await provider.find_volume_user(writer, select_image_source(self._images, provider))
+            spec = spec.model_copy(update={"user": user or spec.user})
         await provider.remove(helper.name, epoch)
         await provider.wait_ready(spec, "started", await provider.deploy(spec))
 

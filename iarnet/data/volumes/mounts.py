@@ -1,7 +1,7 @@
 """Reading, writing and copying the volumes that a running helper mounts.
 
 Names, content, holes, links, owners, modes, modification times, POSIX ACLs and `user.` attributes are preserved.
-Sockets are left out. Every function raises like `AgentCall.run`.
+Sockets are left out. A helper that is not root owns all that it writes. Every function raises like `AgentCall.run`.
 """
 
 import posixpath

@@ -1,7 +1,9 @@
 """The steps of a move that touch its data or its record. Each can be repeated after a crash (decision 0192)."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+import hashlib
+from collections import defaultdict
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Any
 
@@ -13,6 +15,7 @@ from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound,
 from iarnet.models.app import AppEvent
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.instance import InstanceSpec
 from iarnet.models.move import (
     FinishMoveInput,
     Move,
@@ -25,8 +28,9 @@ from iarnet.models.move import (
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import MIB
 from iarnet.models.volume_helper import HelperVolume, VolumeChecksum, VolumeHelper
+from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.moves import MoveState, allow_target, plan_move, require_free_target
-from iarnet.providers.base import Providers
+from iarnet.providers.base import AdmissionControl, Providers
 from iarnet.providers.capabilities import get_image_store, list_spec_volume_paths
 from iarnet.providers.container_inputs import list_volume_mounts
 from iarnet.runtime import fault_injection
@@ -116,17 +120,19 @@ class VolumeMover:
         move = await self.enter_step(step, "copying")
         if not move.spare_copy:
             move = await self._claim_target(move)
-        source, target = await self._start_helpers(move)
-        needed, available = await source.measure(), await target.measure()
-        await self._update(move.id, size_bytes=needed.used_bytes)
-        _require_space(move.plan, needed.used_bytes, available.used_bytes + available.free_bytes)
-        await index_target(source, target)
-        for _ in range(_MAX_LIVE_PASSES):
-            async with self._record_progress(move.id) as on_progress:
-                result = await send_changes(source, target, on_progress)
+        pairs = await self._start_helpers(move)
+        spaces = [(await source.measure(), await target.measure()) for source, target in pairs]
+        await self._update(move.id, size_bytes=sum(needed.used_bytes for needed, _ in spaces))
+        for needed, available in spaces:
+            _require_space(move.plan, needed.used_bytes, available.used_bytes + available.free_bytes)
+        for source, target in pairs:
             await index_target(source, target)
-            if result.sent_bytes < _SETTLED_BYTES:
-                break
+            for _ in range(_MAX_LIVE_PASSES):
+                async with self._record_progress(move.id) as on_progress:
+                    result = await send_changes(source, target, on_progress)
+                await index_target(source, target)
+                if result.sent_bytes < _SETTLED_BYTES:
+                    break
         fault_injection.crash_if_fault_armed("move.copied")
 
     async def synchronize(self, step: MoveStepInput, *, is_retry: bool) -> VolumeChecksum:
@@ -138,27 +144,30 @@ class VolumeMover:
         move = await self.enter_step(step, "synchronizing")
         _require_not_switched(move)
         if is_retry:
-            source, target = await self._start_helpers(move)
-            await index_target(source, target)
+            pairs = await self._start_helpers(move)
+            for source, target in pairs:
+                await index_target(source, target)
         else:
-            source, target = map(self._helpers.attach, _describe_helpers(move))
+            attach = self._helpers.attach
+            pairs = [(attach(source), attach(target)) for source, target in self._describe_helpers(move)]
         async with self._record_progress(move.id) as on_progress:
-            result = await send_changes(source, target, on_progress)
-        if not result.is_stable:
+            results = [await send_changes(source, target, on_progress) for source, target in pairs]
+        if not all(result.is_stable for result in results):
             raise Conflict(
                 f"The volumes on {move.plan.source} changed although {', '.join(move.plan.components)} had stopped.",
                 where=move.plan.source,
                 hint="Stop whatever else writes to them, then start the move again.",
             )
         fault_injection.crash_if_fault_armed("move.synchronized")
-        return result.checksum
+        return _combine_checksums([result.checksum for result in results])
 
     async def verify(self, step: MoveStepInput) -> None:
         """Read the whole copy, and keep its helper from writing again. Raises `Conflict` if the checksums differ."""
         assert step.checksum, "the final pass returns it"
         move = await self.enter_step(step, "verifying")
-        target = self._helpers.attach(_describe_helpers(move)[1])
-        require_equal_checksums(step.checksum, await target.compute_checksum(seal=True), move.plan.target)
+        targets = [self._helpers.attach(target) for _, target in self._describe_helpers(move)]
+        checksum = _combine_checksums([await target.compute_checksum(seal=True) for target in targets])
+        require_equal_checksums(step.checksum, checksum, move.plan.target)
         await self._update(move.id, checksum=step.checksum)
         fault_injection.crash_if_fault_armed("move.verified")
 
@@ -295,10 +304,53 @@ class VolumeMover:
                 paths |= {mount.key: mount.path for mount in mounts}
         return paths
 
-    async def _start_helpers(self, move: Move) -> tuple[MountedVolumes, MountedVolumes]:
+    async def _start_helpers(self, move: Move) -> list[tuple[MountedVolumes, MountedVolumes]]:
         _require_not_switched(move)
-        source, target = _describe_helpers(move)
-        return await self._helpers.start(source), await self._helpers.start(target)
+        start = self._helpers.start
+        return [
+            (await start(source), await start(target, await self._find_writer(move, target)))
+            for source, target in self._describe_helpers(move)
+        ]
+
+    def _describe_helpers(self, move: Move) -> list[tuple[VolumeHelper, VolumeHelper]]:
+        """Return pairs of a helper that reads the source and one that writes the target.
+
+        With a cluster, each component has its own pair, because its volumes may need another user and another node.
+        """
+        plan, groups = move.plan, defaultdict[str, list[HelperVolume]](list)
+        has_cluster = any(isinstance(self._providers.get(id), AdmissionControl) for id in (plan.source, plan.target))
+        for volume in plan.volumes:
+            groups[volume.key.partition("/")[0] if has_cluster else ""].append(volume)
+        sources = (
+            VolumeHelper(
+                app=move.app,
+                provider_id=plan.source,
+                volumes=tuple(volumes),
+                workflow_id=change_workflow_id(move.app),
+                run_id=move.run_id,
+                purpose=component,
+            )
+            for component, volumes in groups.items()
+        )
+        writing = {"provider_id": plan.target, "writable": True, "storage_bytes": plan.storage_bytes}
+        return [(source, source.model_copy(update=writing)) for source in sources]
+
+    async def _find_writer(self, move: Move, helper: VolumeHelper) -> InstanceSpec | None:
+        """Return the spec of an instance that uses a helper's volumes, if its provider needs to know one."""
+        if not isinstance(self._providers.get(helper.provider_id), AdmissionControl):
+            return None
+        app = await self._store.apps.get(move.app)
+        revision = await self._store.revisions.get(app.name, app.revision)
+        assert revision, "a move needs a running revision"
+        specs = [
+            spec.model_copy(update={"project": app.project})
+            for each in revision.components
+            for spec in build_instance_specs(
+                revision, each.model_copy(update={"replicas": max(1, each.replicas)}), {}, "", app.epoch
+            )
+            if any(map(spec.can_mount, helper.mount_paths))
+        ]
+        return min(specs, key=lambda spec: spec.component != helper.purpose, default=None)
 
     async def _remove_helpers(self, move: Move) -> None:
         recorded = (each for each in await self._store.volume_helpers.list_helpers() if each.run_id == move.run_id)
@@ -341,18 +393,14 @@ class VolumeMover:
         return await self._store.moves.update(id, lambda move: move.model_copy(update=changes))
 
 
-def _describe_helpers(move: Move) -> tuple[VolumeHelper, VolumeHelper]:
-    """Return the helper that reads the source, and the one that writes the target."""
-    plan = move.plan
-    source = VolumeHelper(
-        app=move.app,
-        provider_id=plan.source,
-        volumes=plan.volumes,
-        workflow_id=change_workflow_id(move.app),
-        run_id=move.run_id,
+def _combine_checksums(parts: Sequence[VolumeChecksum]) -> VolumeChecksum:
+    if len(parts) == 1:
+        return parts[0]
+    return VolumeChecksum(
+        sha256=hashlib.sha256("".join(part.sha256 for part in parts).encode()).hexdigest(),
+        files=sum(part.files for part in parts),
+        size_bytes=sum(part.size_bytes for part in parts),
     )
-    writing = {"provider_id": plan.target, "writable": True, "storage_bytes": plan.storage_bytes}
-    return source, source.model_copy(update=writing)
 
 
 def _require_not_switched(move: Move) -> None:

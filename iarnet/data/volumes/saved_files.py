@@ -176,7 +176,7 @@ class FileSaver:
                 each for each in records if (_has(each, directory) if is_requested else directory in each.pending)
             ]
             if sources:
-                async with self.helpers.open(helper) as mounted:
+                async with self.helpers.open(helper, spec) as mounted:
                     await self.store.volumes.record([VolumeRecord(app=spec.app, key=key, provider_id=provider_id)])
                     notes += [
                         await self._merge(mounted, each, directory, is_requested=is_requested) for each in sources

@@ -43,6 +43,7 @@ def describe_engine_image(reference: str, image: Mapping[str, Any] | None) -> Im
         volume_paths=list_volume_paths(config),
         labels=config.get("Labels") or {},
         is_pulled=parse_image_reference(reference).name in origins,
+        user=config.get("User") or "",
     )
 
 

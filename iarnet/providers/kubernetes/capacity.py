@@ -193,7 +193,7 @@ def sum_pod_requests(pod: Object, gpu_resource: str) -> Resources:
 def apply_quotas(capacity: Capacity, quotas: Iterable[Object], gpu_resource: str) -> Capacity:
     """Return the capacity within ResourceQuotas. Those with scopes are ignored, because they may not apply."""
     keys: dict[str, tuple[ResourceKind, int]] = {
-        **dict.fromkeys(("cpu", "requests.cpu"), ("cpu_millis", 1000)),
+        **dict.fromkeys(("cpu", "requests.cpu", "limits.cpu"), ("cpu_millis", 1000)),
         **dict.fromkeys(("memory", "requests.memory", "limits.memory"), ("memory_bytes", 1)),
         f"requests.{gpu_resource}": ("gpu_millis", 1000),
     }

@@ -11,9 +11,11 @@ from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_terminating
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.names import APP_LABEL, NAME_ANNOTATION
+from iarnet.providers.kubernetes.pod_security import is_unprivileged
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
 _PATH_ANNOTATION = "iarnet.path"
+_USER_ANNOTATION = "iarnet.user"
 _DELETION_TIMEOUT_S = 60.0
 
 
@@ -41,8 +43,17 @@ async def list_claim_mounts(
     return list_volume_mounts(spec, {normalize_path(path) for path in image_paths if path} - code_paths)
 
 
-async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount) -> None:
+async def find_claim_user(cluster: Cluster, app: str, mounts: Iterable[VolumeMount]) -> str:
+    """Return the user who writes to the first of these volumes that has one other than root, or ""."""
+    names, watch = cluster.names, await cluster.watch(kinds.PERSISTENT_VOLUME_CLAIM)
+    claims = (watch.get(names.namespace(app), names.claim(app, mount.key)) for mount in mounts)
+    return next((user for claim in claims if claim and (user := _get_user(claim))), "")
+
+
+async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount, *, size: str, user: str) -> None:
     """Create the claim of a volume unless it exists. An existing claim keeps its size and class.
+
+    The claim records `user` for `find_claim_user`, unless that is empty or the mount is read-only.
 
     Raises:
         SpecMismatch: A claim without the owner's label, or of another application, has its name.
@@ -52,13 +63,14 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount)
     namespace, name = names.namespace(spec.app), names.claim(spec.app, key)
     labels = names.labels(spec.app, key.partition("/")[0])
     annotations = {NAME_ANNOTATION: key, _PATH_ANNOTATION: get_component_path(spec.name, mount.path)}
+    writer = {_USER_ANNOTATION: user} if user and not mount.read_only else {}
     manifest = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
-        "metadata": {"name": name, "namespace": namespace, "labels": labels, "annotations": annotations},
+        "metadata": {"name": name, "namespace": namespace, "labels": labels, "annotations": annotations | writer},
         "spec": {
             "accessModes": ["ReadWriteOnce"],
-            "resources": {"requests": {"storage": str(spec.resources.storage_bytes or options.volume_size)}},
+            "resources": {"requests": {"storage": size}},
             **({"storageClassName": options.storage_class} if options.storage_class else {}),
         },
     }
@@ -73,6 +85,9 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount)
             component=spec.component,
             hint=f"Try again when it is gone. `{format_describe_command(claim)}` shows what still uses it.",
         )
+    if writer and _get_user(claim) != user:
+        changes = {"metadata": {"uid": claim["metadata"]["uid"], "annotations": writer}}
+        await cluster.client.patch(kinds.PERSISTENT_VOLUME_CLAIM, namespace, name, changes)
 
 
 async def remove_claim(view: WorkloadView, claim: Object) -> None:
@@ -100,3 +115,8 @@ async def remove_claim(view: WorkloadView, claim: Object) -> None:
 def get_volume_key(claim: Object) -> str:
     """Return the `{component}/{volume}` of a claim, or "" if it holds no volume."""
     return str((claim["metadata"].get("annotations") or {}).get(NAME_ANNOTATION, ""))
+
+
+def _get_user(claim: Object) -> str:
+    user = (claim["metadata"].get("annotations") or {}).get(_USER_ANNOTATION, "")
+    return user if is_unprivileged(user) else ""

@@ -14,7 +14,7 @@ from iarnet.providers.kubernetes.cluster import get_condition, is_terminating
 from iarnet.providers.kubernetes.kinds import Kind, Object
 from iarnet.providers.kubernetes.logs import get_container_status
 from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
-from iarnet.providers.kubernetes.quantities import parse_amount
+from iarnet.providers.kubernetes.quantities import parse_resources
 
 CONTROLLER_KINDS = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.JOB)
 
@@ -166,8 +166,9 @@ class Workload:
         is_restarting = self.is_started and not self.is_job and state.get("state") != "running"
         containers = (self.pod or {}).get("spec", {}).get("containers", ())
         main: Object = next((each for each in containers if each["name"] == CONTAINER_NAME), {})
-        limit = parse_amount(main.get("resources", {}).get("limits", {}).get("memory", "0"))
-        return self.identity.model_copy(update=state | {"is_restarting": is_restarting, "memory_limit_bytes": limit})
+        limits = parse_resources(main.get("resources", {}).get("limits", {}))
+        enforced = {"memory_limit_bytes": limits.memory_bytes, "cpu_limit_millis": limits.cpu_millis}
+        return self.identity.model_copy(update=state | {"is_restarting": is_restarting} | enforced)
 
     def _read_state(self) -> Object:
         if self.pod is None:

@@ -80,7 +80,7 @@ class KubernetesProviderFactory:
             location = await credentials.locate()
             named = options.namespace or location.namespace
             needs_namespace = options.pull_secrets or options.cert_manager_issuer.startswith("Issuer/")
-            is_open = not (named or needs_namespace or "namespace_per_app" in config)
+            is_open = not (named or options.service_account or needs_namespace or "namespace_per_app" in config)
             per_app = await _can_use_own_namespaces(registration.id, credentials) if is_open else None
         finally:
             await asyncio.to_thread(directory.cleanup)

@@ -10,6 +10,7 @@ import structlog
 from iarnet.errors import IarnetError, NotFound, ProviderError, ProviderRefused
 from iarnet.models.gateway_pod import TUNNEL_PORT, PodTraffic, assign_listener_ports
 from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.admission import adapt_pod, read_limits
 from iarnet.providers.kubernetes.api_errors import PermissionMissing
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, get_condition, is_terminating
 from iarnet.providers.kubernetes.exec import open_exec_session
@@ -113,7 +114,9 @@ class ClusterGatewayPods:
             await cluster.apply_owned(manifests.build_pull_secret(image))
         existing = await self._get(kinds.DEPLOYMENT, app)
         replicas = max(existing["spec"]["replicas"], 1) if existing else 1
-        await cluster.apply_owned(manifests.build_deployment(image, command, replicas))
+        deployment = manifests.build_deployment(image, command, replicas)
+        adapt_pod(deployment["spec"]["template"]["spec"], cluster.options, await read_limits(cluster, app))
+        await cluster.apply_owned(deployment)
         await self._wait_until_ready(app, image)
 
     async def is_started(self, app: str) -> bool:

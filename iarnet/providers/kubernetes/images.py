@@ -44,6 +44,7 @@ class PodImage:
         architecture: The `kubernetes.io/arch` that the pod must select, or "" if the image may have several.
         docker_config: The `.dockerconfigjson` of the pull secret, or "" if no credential is stored for the registry.
         credential_project: The project whose credential that is.
+        user: The image's `USER`, or None if neither an engine nor a registry told it.
     """
 
     reference: str
@@ -51,6 +52,7 @@ class PodImage:
     architecture: str = ""
     docker_config: str = field(default="", repr=False)
     credential_project: str = DEFAULT_PROJECT
+    user: str | None = None
 
 
 @dataclass(frozen=True)
@@ -116,6 +118,7 @@ class ClusterImages:
             architecture if location.is_pushed else "",
             format_docker_config(credential) if credential else "",
             holder,
+            user=location.description.user if location.description else None,
         )
 
     async def list_volume_paths(self, image: str, architecture: str) -> list[str] | None:
@@ -124,6 +127,14 @@ class ClusterImages:
         with suppress(IarnetError):
             location = location or await self._ensure(image, None, architecture, DEFAULT_PROJECT)
         return list(location.description.volume_paths) if location and location.description else None
+
+    async def find_user(self, image: str, source: ImageSource | None, architecture: str, project: str) -> str | None:
+        """Return an image's `USER` without pushing it, or None if it is unknown, such as before its build."""
+        with suppress(IarnetError):
+            found = await self._describe_local(image, source)
+            found = found or (await self._locate(image, None, architecture, project)).description
+            return found.user if found else None
+        return None
 
     async def is_pushed(self, image: str, architecture: str) -> bool:
         """Return whether the registry has a built image now, so that it needs no builder. Raises as `ensure`."""

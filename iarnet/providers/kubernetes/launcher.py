@@ -2,13 +2,16 @@
 
 from collections.abc import Sequence
 
-from iarnet.errors import SpecMismatch
+from iarnet.errors import ProviderRefused, SpecMismatch
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.project import DEFAULT_PROJECT
+from iarnet.models.volume_helper import HELPER_COMPONENT
 from iarnet.models.workload import is_task_app
 from iarnet.providers.base import SecretReader
+from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes import kinds
-from iarnet.providers.kubernetes.claims import ensure_claim, list_claim_mounts
+from iarnet.providers.kubernetes.admission import NamespacePolicy, adapt_pod, read_policy
+from iarnet.providers.kubernetes.claims import ensure_claim, find_claim_user, list_claim_mounts
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_terminating
 from iarnet.providers.kubernetes.controllers import (
     CONTROLLER_KINDS,
@@ -24,6 +27,7 @@ from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL, CREDENTIAL_AN
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_data import PodData, resolve_pod_data
 from iarnet.providers.kubernetes.pod_network import add_pod_networking
+from iarnet.providers.kubernetes.pod_security import find_unprivileged_user, is_unprivileged, restrict_spec
 from iarnet.providers.kubernetes.pod_template import build_pod_template
 from iarnet.providers.kubernetes.task_files import add_file_containers
 from iarnet.providers.kubernetes.traffic_manifests import build_task_policy
@@ -41,6 +45,7 @@ async def create_workload(
 
     Raises:
         SpecMismatch: A name belongs to an unmanaged object, or to a controller with another spec.
+        ProviderRefused: The pod cannot comply with the rules of its namespace.
     """
     cluster, names = view.cluster, view.cluster.names
     # First, because a terminating namespace has lost its Services, and their absence alone would be retried.
@@ -49,15 +54,21 @@ async def create_workload(
     # A task keeps no data, so the container runtime provides the volumes that its image declares.
     mounts = [] if is_task_app(spec.app) else await list_claim_mounts(cluster, spec, image.volume_paths)
     data = await _resolve_data(cluster, spec, image, secrets)
+    policy = await read_policy(cluster, spec)
+    admitted = await _select_user(cluster, spec, image, mounts, policy)
     template = build_pod_template(
-        spec, data, image=image, mounts=mounts, names=names, options=cluster.options, copy_files=copy_files
+        admitted, data, image=image, mounts=mounts, names=names, options=cluster.options, copy_files=copy_files
     )
+    if policy.is_restricted:  # the kubelet checks the user of an image that this node cannot read
+        template["spec"]["containers"][0]["securityContext"]["runAsNonRoot"] = True
     add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
     if spec.task_files:
         add_file_containers(template, cluster.options.task_files_image)
+    adapt_pod(template["spec"], cluster.options, policy.limits, spec)
     manifest = build_controller(spec, template, (mount.key for mount in mounts), names)
     for mount in mounts:
-        await ensure_claim(cluster, spec, mount)
+        size = policy.limits.fit_claim(spec, cluster.options.volume_size)
+        await ensure_claim(cluster, spec, mount, size=size, user=find_unprivileged_user(admitted, image.user))
         fault_injection.crash_if_fault_armed("kubernetes.claim.created")
     try:
         controller = await cluster.create_owned(manifest)
@@ -114,6 +125,24 @@ async def require_no_foreign_controller(cluster: Cluster, name: str) -> None:
         for found in await cluster.client.list(kind, namespace, fields=selector):
             if not (cluster.names.owns(found) and read_identity(found, cluster.provider_id)):
                 raise cluster.build_foreign_error(found, needed_by=name)
+
+
+async def _select_user(
+    cluster: Cluster, spec: InstanceSpec, image: PodImage, mounts: Sequence[VolumeMount], policy: NamespacePolicy
+) -> InstanceSpec:
+    """Return the spec with the user and the capabilities of its pod."""
+    if not policy.is_restricted:
+        return spec.model_copy(update={"user": image.user}) if not spec.user and is_unprivileged(image.user) else spec
+    if spec.component == HELPER_COMPONENT and not is_unprivileged(spec.user):
+        if not (user := await find_claim_user(cluster, spec.app, mounts)):
+            raise ProviderRefused(
+                f"Namespace {policy.namespace} enforces the Pod Security Standard `restricted`, and no user other "
+                f"than root is known to own volume {mounts[0].key}.",
+                where=f"provider {cluster.provider_id}",
+                hint="Deploy the volume's component with a numeric `user`, then try again.",
+            )
+        spec = spec.model_copy(update={"user": user})
+    return restrict_spec(spec, image.user, policy.namespace)
 
 
 async def _resolve_data(cluster: Cluster, spec: InstanceSpec, image: PodImage, secrets: SecretReader) -> PodData:

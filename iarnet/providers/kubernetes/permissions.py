@@ -58,6 +58,9 @@ RULES = (
     Rule("policy", "poddisruptionbudgets", _MANAGE),
     Rule("networking.k8s.io", "networkpolicies", _MANAGE),
     Rule("networking.k8s.io", "ingresses", _MANAGE),
+    Rule("", "limitranges", ("list",), feature="fitting pods into a LimitRange"),
+    # Only for dry runs.
+    Rule("", "pods", ("create",), feature="adapting pods to the Pod Security Standard `restricted`"),
     Rule("", "resourcequotas", ("list", "watch"), feature="the quota of the namespace"),
     Rule("metrics.k8s.io", "pods", ("list",), feature="resource usage"),
     Rule("", "nodes", _READ, is_cluster_wide=True, feature="the capacity of cluster nodes"),

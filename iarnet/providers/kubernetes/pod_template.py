@@ -25,6 +25,7 @@ from iarnet.providers.kubernetes.pod_data import PodData
 from iarnet.providers.kubernetes.volume_seeding import COPY_SCRIPT, VOLUME_DIRECTORY
 
 _HOST_TOPOLOGY = "kubernetes.io/hostname"
+_ZONE_TOPOLOGY = "topology.kubernetes.io/zone"
 # IARNet reports a slow start before the kubelet restarts the container for it.
 _STARTUP_MARGIN_S = 30
 # An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
@@ -57,7 +58,7 @@ def build_pod_template(
         "args": data.args,
         "workingDir": spec.working_dir,
         "env": data.env,
-        "resources": _build_resources(spec, options),
+        "resources": build_resources(spec, options),
         "securityContext": _build_container_security(spec),
         "volumeMounts": [
             *(
@@ -102,6 +103,7 @@ def build_pod_template(
         | ({"kubernetes.io/arch": image.architecture} if image.architecture else {}),
         "tolerations": options.pod_tolerations,
         "affinity": _build_affinity(spec, names, list(claims)),
+        "topologySpreadConstraints": _build_zone_spread(spec, names, options),
     }
     # Image volumes have the label too, so that a volume helper is scheduled next to the pod that mounts them.
     volume_labels = {names.volume_label(spec.app, key): "mounted" for key in (*_list_declared_keys(spec), *claims)}
@@ -168,7 +170,8 @@ def _build_bandwidth_annotations(spec: InstanceSpec) -> dict[str, str]:
     return {f"kubernetes.io/{direction}-bandwidth": str(limit) for direction in ("ingress", "egress") if limit}
 
 
-def _build_resources(spec: InstanceSpec, options: KubernetesOptions) -> Object:
+def build_resources(spec: InstanceSpec, options: KubernetesOptions) -> Object:
+    """Return the requests and limits of an instance's container, before they are fitted into its namespace."""
     resources = spec.resources
     fixed = {"memory": resources.memory_bytes, options.gpu_resource: math.ceil(resources.gpu_millis / 1000)}
     fixed |= {options.device_resources[kind]: count for kind, count in spec.device_needs.counts.items()}
@@ -273,6 +276,21 @@ def _build_affinity(spec: InstanceSpec, names: KubernetesNames, mounted_keys: li
         return {"podAntiAffinity": prefer([select(names.selector(spec.app, spec.component))])}
     # The scheduler counts only pods that match all required terms, so a second one would cancel the first.
     return {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": shared[:1], **prefer(shared[1:])}}
+
+
+def _build_zone_spread(spec: InstanceSpec, names: KubernetesNames, options: KubernetesOptions) -> list[Object]:
+    """Spread the replicas of a component over zones, unless a shared claim keeps them on one node."""
+    if options.zone_spread == "none" or spec.kind == "job" or spec.volumes:
+        return []
+    constraint = {
+        "topologyKey": _ZONE_TOPOLOGY,
+        "maxSkew": 1,
+        "whenUnsatisfiable": "DoNotSchedule" if options.zone_spread == "required" else "ScheduleAnyway",
+        "labelSelector": {"matchLabels": names.selector(spec.app, spec.component)},
+        # A zone whose nodes the pod cannot use would otherwise count as empty, and block all others.
+        "nodeTaintsPolicy": "Honor",
+    }
+    return [constraint]
 
 
 def _list_declared_keys(spec: InstanceSpec) -> list[str]:

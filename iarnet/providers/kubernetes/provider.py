@@ -32,6 +32,7 @@ from iarnet.models.resources import Capacity
 from iarnet.models.workload import is_task_instance
 from iarnet.providers.base import ByteStream, ExecSession, ImageSource, SecretReader
 from iarnet.providers.kubernetes import kinds, launcher
+from iarnet.providers.kubernetes.admission import read_policy
 from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, get_architecture
 from iarnet.providers.kubernetes.claims import remove_claim
 from iarnet.providers.kubernetes.client import KubernetesClient
@@ -43,9 +44,11 @@ from iarnet.providers.kubernetes.health import HealthReader
 from iarnet.providers.kubernetes.images import ClusterImages
 from iarnet.providers.kubernetes.inventory import list_resources
 from iarnet.providers.kubernetes.logs import stream_logs, stream_task_logs
-from iarnet.providers.kubernetes.namespaces import list_retained_objects, remove_namespace
+from iarnet.providers.kubernetes.names import CONTAINER_NAME
+from iarnet.providers.kubernetes.namespaces import ensure_namespace, list_retained_objects, remove_namespace
 from iarnet.providers.kubernetes.permission_check import check_access
-from iarnet.providers.kubernetes.pod_template import check_supported, is_probed_by_connection
+from iarnet.providers.kubernetes.pod_security import restrict_spec
+from iarnet.providers.kubernetes.pod_template import build_resources, check_supported, is_probed_by_connection
 from iarnet.providers.kubernetes.port_forwarding import connect_pod
 from iarnet.providers.kubernetes.probe import PodProber
 from iarnet.providers.kubernetes.readiness import wait_until_ready
@@ -140,6 +143,23 @@ class KubernetesProvider(NativeServicesMixin):
     async def check_image(self, app: str, image: str, source: ImageSource | None) -> None:
         """Check that an image can reach the cluster, without pushing it."""
         await self.images.check(app, image, source, self.info.architecture)
+
+    async def check_admission(self, spec: InstanceSpec, source: ImageSource | None) -> None:
+        """Check an instance against the rules of its namespace and the provider's options. Nothing is changed."""
+        options, policy = self.cluster.options, await read_policy(self.cluster, spec)
+        container = {"name": CONTAINER_NAME, "resources": build_resources(spec, options)}
+        policy.limits.fit_pod({"containers": [container]}, spec)
+        if spec.volumes:
+            policy.limits.fit_claim(spec, options.volume_size)
+        if policy.is_restricted:
+            restrict_spec(spec, await self._find_image_user(spec, source), policy.namespace)
+
+    async def find_volume_user(self, spec: InstanceSpec, source: ImageSource | None) -> str | None:
+        """Return the user of an instance, if its namespace does not allow root."""
+        await ensure_namespace(self.cluster, spec.app)
+        if not (policy := await read_policy(self.cluster, spec)).is_restricted:
+            return None
+        return restrict_spec(spec, await self._find_image_user(spec, source), policy.namespace).user
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the image's `VOLUME` paths, or None if they are unknown."""
@@ -433,6 +453,11 @@ class KubernetesProvider(NativeServicesMixin):
             f"only the volumes that {spec.component} itself declares are certain to outlive its pod."
         )
         return replaced_pods, (note,) if image.volume_paths is None and not workload.identity.volumes else ()
+
+    async def _find_image_user(self, spec: InstanceSpec, source: ImageSource | None) -> str | None:
+        if spec.user or not spec.image:
+            return None
+        return await self.images.find_user(spec.image_reference, source, self.info.architecture, spec.project)
 
     def _needs_start(self, spec: InstanceSpec, workload: Workload) -> bool:
         """Return whether an existing instance must be started. Raise `SpecMismatch` if it has another spec."""

@@ -15,12 +15,14 @@ from iarnet.errors import (
     VolumeUnavailable,
 )
 from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.admission import find_missing_object_hint, is_default_account_missing
 from iarnet.providers.kubernetes.cache import Watch
 from iarnet.providers.kubernetes.cluster import format_describe_command, get_condition, is_terminating
 from iarnet.providers.kubernetes.controllers import Workload, format_reason, is_finished
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.logs import get_container_status
 from iarnet.providers.kubernetes.names import COPY_CONTAINER_NAME, INPUT_CONTAINER_NAME
+from iarnet.providers.kubernetes.pod_security import format_user_hint
 from iarnet.providers.kubernetes.volume_seeding import COPY_UNSUPPORTED_STATUS
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
@@ -138,8 +140,7 @@ class _Diagnosis:
     def find_creation_problem(self, workload: Workload) -> _Problem | None:
         failure = get_condition(workload.controller, "ReplicaFailure") or self._get_last_event(workload.controller)
         message = failure.get("message", "")
-        # The default service account of a new namespace appears a moment after it.
-        if failure.get("reason") != "FailedCreate" or "error looking up service account" in message:
+        if failure.get("reason") != "FailedCreate" or is_default_account_missing(message):
             return None
         if self._has_terminating_pods(workload):
             return None
@@ -151,6 +152,9 @@ class _Diagnosis:
             hint = f"Request less capacity, or raise the quota: `kubectl describe resourcequota -n {namespace}`."
             return _Problem(_build_error(InsufficientCapacity, workload, problem, hint), _SETTLE_S)
         hint = f"Change the component to comply with the policy of namespace {namespace}, or ask its administrator."
+        if "violates PodSecurity" in message:
+            hint += f" `iarnet providers test {self._view.cluster.provider_id}` shows if IARNet may check it first."
+        hint = find_missing_object_hint(message) or hint
         return _Problem(_build_error(ProviderRefused, workload, problem, hint), _SETTLE_S)
 
     def _find_scheduling_problem(self, workload: Workload, pod: Object) -> _Problem | None:
@@ -204,6 +208,10 @@ async def _watch_causes(view: WorkloadView, workload: Workload) -> _Diagnosis:
 
 def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
     copying: Object = next(iter(pod["status"].get("initContainerStatuses") or ()), {})
+    for status in (copying, workload.container):
+        if "container has runAsNonRoot" in (detail := _read_detail(status)).get("message", ""):
+            hint = format_user_hint(workload.identity.app, workload.identity.component)
+            return _Problem(_build_error(ProviderRefused, workload, f"may not start: {format_reason(detail)}", hint))
     is_copying = copying.get("name") == COPY_CONTAINER_NAME and _read_detail(copying).get("exitCode") != 0
     detail = _read_detail(copying if is_copying else workload.container)
     if is_copying and (detail.get("exitCode") or detail.get("reason") == "RunContainerError"):

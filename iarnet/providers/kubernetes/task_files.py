@@ -38,6 +38,7 @@ done
 exit 1
 """
 _RESOURCES = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "500m", "memory": "128Mi"}}
+_NOBODY = 65534
 _CHUNK_BYTES = 1 << 20
 _MAX_ERROR_BYTES = 500
 _TRANSFER_TIMEOUT_S = 600.0
@@ -55,7 +56,8 @@ def add_file_containers(template: Object, image: str) -> None:
     main.setdefault("env", []).extend({"name": name, "value": value} for name, value in variables.items())
     security = main["securityContext"]
     if "runAsUser" not in security:  # Only the image knows which user the task has.
-        security = security | {"runAsUser": 0, "capabilities": {"drop": ["ALL"], "add": ["DAC_OVERRIDE", "KILL"]}}
+        root = {"runAsUser": 0, "capabilities": {"drop": ["ALL"], "add": ["DAC_OVERRIDE", "KILL"]}}
+        security = security | ({"runAsUser": _NOBODY} if security.get("runAsNonRoot") else root)
 
     def build(name: str, command: Sequence[str], mount: Object) -> Object:
         common = {"image": image, "resources": _RESOURCES, "securityContext": security}

@@ -291,7 +291,8 @@ async def _describe_image(session: _Session, reference: ImageReference, architec
     id, document = found
     config = document.get("config") or {}
     labels = dict(config.get("Labels") or {})
-    return ImageDescription(id, str(document["architecture"]), list_volume_paths(config), labels, digest)
+    user = str(config.get("User") or "")
+    return ImageDescription(id, str(document["architecture"]), list_volume_paths(config), labels, digest, user=user)
 
 
 def _select_platform(entries: list[Any], architecture: str) -> Any:

@@ -359,8 +359,26 @@ async def test_pod_that_violates_the_policy_of_the_namespace(kube: KubernetesClu
     namespace = kube.create_namespace()
     kube.kubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
     async with kubernetes_harness(kube, namespace=namespace) as harness:
-        assert "violates PodSecurity" in await fail_to_deploy(harness, build_spec(harness), ProviderRefused)
+        assert "as root" in await fail_to_deploy(harness, build_spec(harness), ProviderRefused)
+        unsafe = build_spec(harness, user="1000", container=ContainerOptions(sysctls={"net.core.somaxconn": "9"}))
+        assert "violates PodSecurity" in await fail_to_deploy(harness, unsafe, ProviderRefused)
         assert (await harness.provider.deploy(build_spec(harness, user="1000", volumes=(DATA,)))).state == "running"
+
+
+async def test_runtime_class_must_be_allowed_and_exist(kube: KubernetesCluster) -> None:
+    namespace = kube.create_namespace()
+    kube.delete_later("runtimeclass", namespace)
+    runtime = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "handler": "runc"}
+    kube.apply(runtime | {"metadata": {"name": namespace}})
+    async with kubernetes_harness(kube, namespace=namespace, runtime_classes=(namespace, "absent")) as harness:
+        allowed, absent, other = (
+            build_spec(harness, container=ContainerOptions(runtime=name)) for name in (namespace, "absent", "other")
+        )
+        for spec, message in ((absent, 'RuntimeClass "absent" not found'), (other, "does not allow")):
+            with pytest.raises(ProviderRefused, match=message):
+                await harness.provider.check_admission(spec, None)
+        await harness.provider.deploy(allowed)
+        assert kube.get("pods", "-n", namespace)["items"][0]["spec"]["runtimeClassName"] == namespace
 
 
 @pytest.mark.parametrize(("storage_class", "reason"), [("", "FailedBinding"), ("absent", "ProvisioningFailed")])

@@ -12,18 +12,24 @@ _PUSH_TIMEOUT_S = 900
 def build_static_volumes(
     directory: Path, storage_class: str, count: int, size: str = "100Gi"
 ) -> list[dict[str, Any]]:
-    """Create `count` directories, and return the manifests of PersistentVolumes that every node can mount."""
+    """Create `count` directories, and return the manifests of PersistentVolumes that every node can mount.
+
+    As with a provisioner's disks, only root can write to a new one, until the kubelet applies a pod's `fsGroup`. It
+    does that for `local` volumes, but not for `hostPath` volumes.
+    """
+    every_node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
     manifests = []
     for index in range(count):
         path = directory / str(index)
         if not path.exists():
             path.mkdir(parents=True)
-            path.chmod(0o777)
+            path.chmod(0o755)
         spec = {
             "storageClassName": storage_class,
             "capacity": {"storage": size},
             "accessModes": ["ReadWriteOnce"],
-            "hostPath": {"path": str(path)},
+            "local": {"path": str(path)},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [every_node]}},
         }
         metadata = {"name": f"{storage_class}-{index}"}
         manifests.append({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec})
