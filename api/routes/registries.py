@@ -2,7 +2,7 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Request
+from fastapi import APIRouter, Path, Query, Request
 from pydantic import AfterValidator, Field
 
 from api.audit import get_request_audit
@@ -12,6 +12,7 @@ from api.permissions import PrincipalDep, ProjectDep, require
 from iarnet.errors import ImageUnavailable, InvalidInput, NotFound, ProviderError
 from iarnet.models.base import StrictBoolean, Value
 from iarnet.models.registry import RegistryCredential, validate_registry_host
+from iarnet.providers.registries.client import RegistryClient
 
 router = APIRouter(prefix="/api/v1/registries", tags=["registries"])
 
@@ -19,12 +20,16 @@ _Registry = Annotated[str, Path(examples=["registry.example.com:5000"]), AfterVa
 
 
 class RegistryLoginBody(Value):
-    """A credential. `password` may be an access token. Unless `verify` is false, the registry must accept it."""
+    """A credential. `password` may be an access token. Unless `verify` is false, the registry must accept it.
+
+    Clusters get only the credential that is `pull_only`. Verifying it includes that the registry denies it a push.
+    """
 
     # HTTP Basic authentication ends the username at the first colon.
     username: str = Field(pattern=r"^[!-9;-~]+$", max_length=255, examples=["ada"])
     password: str = Field(min_length=1, max_length=16384, repr=False, examples=["correct-horse-battery"])
     verify: StrictBoolean = True
+    pull_only: StrictBoolean = False
 
 
 class RegistryLogin(Value):
@@ -32,6 +37,7 @@ class RegistryLogin(Value):
 
     registry: str = Field(examples=["registry.example.com:5000"])
     username: str = Field(examples=["ada"])
+    pull_only: bool
 
 
 class RegistryList(Value):
@@ -48,9 +54,14 @@ class RegistryList(Value):
     dependencies=[require("registry.read", "registry")],
 )
 async def list_registries(context: ContextDep, project: ProjectDep) -> RegistryList:
-    """Return each registry for which the project has a credential, with its username."""
+    """Return the registry, the username and the kind of each of the project's credentials."""
     usernames = await context.registries.credentials.list_usernames(project)
-    return RegistryList(registries=[RegistryLogin(registry=host, username=name) for host, name in usernames.items()])
+    return RegistryList(
+        registries=[
+            RegistryLogin(registry=host, username=name, pull_only=pull_only)
+            for (host, pull_only), name in sorted(usernames.items())
+        ]
+    )
 
 
 @router.put(
@@ -68,20 +79,18 @@ async def put_registry(
     project: ProjectDep,
     request: Request,
 ) -> RegistryLogin:
-    """Store a project's credential for pulls, base images and pull secrets, replacing its previous one.
+    """Store a project's credential for pulls and base images, replacing its previous one of the same kind.
 
     The credentials of the project `default` also serve the node's pushes to `builds.registry`.
     """
     credential = RegistryCredential(registry, body.username, body.password)
     get_request_audit(request).note_credential(registry, registry)
     if body.verify:
-        try:
-            # A member of a project must not use the node to probe private hosts.
-            await context.registries.verify_credential(credential, trusted=principal.is_allowed("registry.manage"))
-        except ImageUnavailable as error:
-            raise InvalidInput(error.message, where=registry, hint=error.hint) from error
-    await context.registries.credentials.save(credential, project)
-    return RegistryLogin(registry=registry, username=body.username)
+        # A member of a project must not use the node to probe private hosts.
+        trusted = principal.is_allowed("registry.manage")
+        await _verify(context.registries, credential, pull_only=body.pull_only, trusted=trusted)
+    await context.registries.credentials.save(credential, project, pull_only=body.pull_only)
+    return RegistryLogin(registry=registry, username=body.username, pull_only=body.pull_only)
 
 
 @router.delete(
@@ -92,6 +101,25 @@ async def put_registry(
     responses=error_responses(NotFound),
     dependencies=[require("registry.manage", "registry")],
 )
-async def delete_registry(registry: _Registry, context: ContextDep, project: ProjectDep) -> None:
-    """Delete a credential. The pull secrets of existing pods keep it until those are replaced."""
-    await context.registries.credentials.delete(registry, project)
+async def delete_registry(
+    registry: _Registry,
+    context: ContextDep,
+    project: ProjectDep,
+    pull_only: Annotated[bool, Query(description="Delete the pull-only credential instead.")] = False,
+) -> None:
+    """Delete a credential. The pull secrets of existing pods may keep it until those are replaced."""
+    await context.registries.credentials.delete(registry, project, pull_only=pull_only)
+
+
+async def _verify(client: RegistryClient, credential: RegistryCredential, *, pull_only: bool, trusted: bool) -> None:
+    try:
+        await client.verify_credential(credential, trusted=trusted)
+        writable = await client.find_writable_repository(credential, trusted=trusted) if pull_only else ""
+    except ImageUnavailable as error:
+        raise InvalidInput(error.message, where=credential.registry, hint=error.hint) from error
+    if writable:
+        raise InvalidInput(
+            f"The credential of {credential.username} is not pull-only: it can push to {writable}.",
+            where=credential.registry,
+            hint="Use an account or an access token that may only read.",
+        )

@@ -20,6 +20,9 @@ REGISTRY_HINT = (
 )
 """The next step for a cluster that has no registry."""
 
+PREBUILT_REPOSITORY = "iarnet.prebuilt"
+"""Holds the images that only an engine has. An application's name has no dot, so its builds never go there."""
+
 _HOST = r"(?:\[[0-9a-f:.]+\]|[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?)(?::[0-9]{1,5})?"
 _SEGMENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
 _DOCKER_HUB_ALIASES = ("index.docker.io", "registry-1.docker.io")
@@ -51,7 +54,7 @@ class RegistryCredential:
     @property
     def server_address(self) -> str:
         """The name by which Docker and the kubelet look up the credential."""
-        return DOCKER_HUB_AUTH_KEY if self.registry == DOCKER_HUB else self.registry
+        return get_server_address(self.registry)
 
 
 @dataclass(frozen=True)
@@ -72,6 +75,11 @@ class ImageDescription:
     digest: str = ""
     is_pulled: bool = False
     user: str = ""
+
+
+def get_server_address(registry: str) -> str:
+    """Return the name of a registry in Docker's configuration files and in pull secrets."""
+    return DOCKER_HUB_AUTH_KEY if registry == DOCKER_HUB else registry
 
 
 def parse_registry(image: str) -> str:

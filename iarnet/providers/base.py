@@ -424,12 +424,12 @@ class RegistryImages(Protocol):
         """Return whether the provider's registry has a built image, so that it needs no builder.
 
         Raises:
-            PrerequisiteMissing: No registry is configured.
+            PrerequisiteMissing: No registry is configured, or the provider would have no login for it.
             ProviderError: The registry is unreachable or refuses the credential.
         """
         ...
 
-    async def check_image(self, app: str, image: str, source: ImageSource | None) -> None:
+    async def check_image(self, app: str, image: str, source: ImageSource | None, project: str) -> None:
         """Raise the error that ensuring and deploying an application's image would raise, if it is known now."""
         ...
 

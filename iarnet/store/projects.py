@@ -158,7 +158,7 @@ def _require_no_secrets_or_templates(connection: Connection, project: str) -> No
         kind, _, rest = (name := stored.removeprefix(prefix).rstrip("/")).partition("/")
         if kind == REGISTRY_SECRET_PREFIX:
             raise _not_empty_error(
-                project, f"a credential for {rest.partition('/')[0]}", "iarnet admin registries ls"
+                project, f"a credential for {rest.partition('/')[0].partition('+')[0]}", "iarnet admin registries ls"
             )
         raise _not_empty_error(project, f"the secret {name}", "iarnet env secrets ls")
     templates = tables.task_templates.c

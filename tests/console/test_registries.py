@@ -103,4 +103,12 @@ def test_credentials_belong_to_projects(node: NodeProcess, open_page: Callable[.
     click(page, "Remove the credential for registry.test")
     confirm(page, "Remove the credential", "Remove")
     assert list_usernames() == ["default-bot"]
+
+    for username, pull_only in (("writer", False), ("reader", True)):
+        body = {"username": username, "password": PASSWORD, "verify": False, "pull_only": pull_only}
+        node.api("PUT", "/api/v1/registries/registry.test?project=vision", body).raise_for_status()
+    page.reload()
+    click(page.get_by_role("row", name="reader Pull-only"), "Remove the credential for registry.test")
+    confirm(page, "Remove the credential", "Remove")
+    assert list_usernames() == ["default-bot", "writer"]
     assert list_denials(node, "mixed") == []

@@ -3,7 +3,7 @@
 import asyncio
 import platform
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -67,6 +67,7 @@ class NodeClusters:
         from iarnet.providers.kubernetes.factory import KubernetesProviderFactory
         from iarnet.providers.kubernetes.images import ClusterImages
         from iarnet.providers.kubernetes.provider import KubernetesProvider
+        from iarnet.providers.kubernetes.pull_credentials import has_pull_secret
 
         def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
             agent = self.settings.agent
@@ -78,7 +79,12 @@ class NodeClusters:
                 }
             )
             registries = create_registry_client(self.settings, self.secrets)
-            images = ClusterImages(info.id, registries, options.registry or self.settings.builds.registry)
+            images = ClusterImages(
+                info.id,
+                registries,
+                options.registry or self.settings.builds.registry,
+                covers_registry=partial(has_pull_secret, client, options),
+            )
             return KubernetesProvider(
                 located,
                 client,

@@ -15,4 +15,5 @@ def create_registry_client(settings: Settings, secrets: SecretStore) -> Registry
         allowlist=HostAllowlist(builds.allowed_hosts),
         insecure_registries=builds.insecure_registries,
         ca_bundle=builds.registry_ca_bundle,
+        push_prefixes=(settings.kubernetes.registry, builds.registry),
     )

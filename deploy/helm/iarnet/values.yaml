@@ -54,7 +54,8 @@ external:
   existingSecret: ""
 
 rbac:
-  # Also grant read access to nodes and to all pods, from which placement computes the free capacity.
+  # Also grant read access to nodes and to all pods, from which placement computes the free capacity,
+  # and to the IngressClasses, which explain why a domain is pending.
   clusterCapacity: true
 
 nodeSelector: {}

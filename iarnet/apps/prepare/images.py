@@ -110,7 +110,10 @@ async def _needs_build(
         if is_built:
             return not await images.is_image_pushed(spec.image)
         await images.check_image(
-            spec.image_app or spec.app, spec.image, engines.for_architecture(info.architecture) if engines else None
+            spec.image_app or spec.app,
+            spec.image,
+            engines.for_architecture(info.architecture) if engines else None,
+            spec.project,
         )
     except IarnetError as error:
         error.component = error.component or spec.component

@@ -2489,6 +2489,7 @@ class RegisterServiceBody(TypedDict):
 class RegistryLogin(TypedDict):
     registry: str
     username: str
+    pull_only: bool
 
 
 @final
@@ -2496,6 +2497,7 @@ class RegistryLoginBody(TypedDict):
     username: str
     password: str
     verify: NotRequired[bool]
+    pull_only: NotRequired[bool]
 
 
 @final

@@ -20,16 +20,21 @@ from iarnet.errors import (
 )
 from iarnet.models.image import can_execute, is_image_name, is_locally_built
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.registry import REGISTRY_HINT, ImageDescription, parse_image_reference
+from iarnet.models.registry import (
+    PREBUILT_REPOSITORY,
+    REGISTRY_HINT,
+    ImageDescription,
+    RegistryCredential,
+    parse_image_reference,
+)
 from iarnet.providers.base import ImagePublisher, ImageSource
 from iarnet.providers.docker_engine.image_ownership import APP_LABEL
 from iarnet.providers.docker_engine.registries import require_allowed_registry
+from iarnet.providers.kubernetes.pull_credentials import CoversRegistry, PullCredentials
 from iarnet.providers.registries.client import RegistryClient
 from iarnet.providers.registries.credentials import format_docker_config
 
 _BUILT_PREFIX = "iarnet-"
-# An application's name has no dot, so this is never the repository of its builds.
-_PREBUILT_REPOSITORY = "iarnet.prebuilt"
 _MAX_REMEMBERED = 1024
 _ANSWER_TTL_S, _FAILURE_TTL_S = 600.0, 30.0
 
@@ -42,7 +47,7 @@ class PodImage:
         reference: The container's `image`; by digest if this node has pushed it.
         volume_paths: The image's `VOLUME` paths, or None if neither an engine nor a registry told them.
         architecture: The `kubernetes.io/arch` that the pod must select, or "" if the image may have several.
-        docker_config: The `.dockerconfigjson` of the pull secret, or "" if no credential is stored for the registry.
+        docker_config: The `.dockerconfigjson` of the pull secret, or "" if there is no pull-only credential.
         credential_project: The project whose credential that is.
         user: The image's `USER`, or None if neither an engine nor a registry told it.
     """
@@ -70,15 +75,23 @@ class ClusterImages:
         registries: Reads registries, and has their credentials.
         registry: `HOST[:PORT][/PATH]` under which images are pushed, or "" if none is configured.
         clock: Returns monotonic seconds.
+        covers_registry: Tells which registries the cluster already has a login for.
     """
 
     def __init__(
-        self, provider_id: str, registries: RegistryClient, registry: str, clock: Callable[[], float] = time.monotonic
+        self,
+        provider_id: str,
+        registries: RegistryClient,
+        registry: str,
+        clock: Callable[[], float] = time.monotonic,
+        *,
+        covers_registry: CoversRegistry | None = None,
     ) -> None:
         self._provider_id = provider_id
         self._registries = registries
         self._registry = registry
         self._clock = clock
+        self._pull_credentials = PullCredentials(provider_id, registries, covers_registry, clock)
         self._locations: dict[tuple[str, str], _Location] = {}
         self._answers: dict[tuple[str, str, str], tuple[float, ImageDescription | None]] = {}
         self.delivery: Literal["registry", "none"] = "registry" if registry else "none"
@@ -99,19 +112,20 @@ class ClusterImages:
         await self._ensure(image, source, architecture, project)
 
     async def resolve(self, app: str, image: str, architecture: str, project: str = DEFAULT_PROJECT) -> PodImage:
-        """Return how the pods of an application pull an image. After `ensure`, this sends no request.
+        """Return how the pods of an application pull an image.
 
         Raises:
             ProviderRefused: The image was built for another application.
+            PrerequisiteMissing: The cluster needs a pull-only credential; see `PullCredentials.select`.
             IarnetError: As `ensure` without a source.
         """
         location = self._locations.get((image, architecture)) or await self._ensure(
             image, None, architecture, project
         )
         self._require_access(app, image, location.description)
-        # What the node has pushed is pulled with the node's credential.
+        # What the node has pushed is pulled with the node's pull-only credential.
         holder = DEFAULT_PROJECT if location.is_pushed else project
-        credential = await self._registries.credentials.find(location.reference, holder)
+        credential = await self._select_credential(location.reference, holder)
         return PodImage(
             location.reference,
             location.description.volume_paths if location.description else None,
@@ -137,10 +151,15 @@ class ClusterImages:
         return None
 
     async def is_pushed(self, image: str, architecture: str) -> bool:
-        """Return whether the registry has a built image now, so that it needs no builder. Raises as `ensure`."""
-        return await self._find_pushed(self._name_target(image, architecture), architecture) is not None
+        """Return whether the registry has a built image now, so that it needs no builder. Raises as `resolve`."""
+        target = self._name_target(image, architecture)
+        found = await self._find_pushed(target, architecture)
+        await self._select_credential(target, DEFAULT_PROJECT)
+        return found is not None
 
-    async def check(self, app: str, image: str, source: ImageSource | None, architecture: str) -> None:
+    async def check(
+        self, app: str, image: str, source: ImageSource | None, architecture: str, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Check that an image that is not built now can reach the cluster, without pushing. Raises as `resolve`."""
         if is_locally_built(image):
             self._require_access(app, image, None)
@@ -151,9 +170,15 @@ class ClusterImages:
         self._require_access(app, image, local)
         if local and not local.is_pulled:
             self._require_architecture(image, local, architecture)
-            await self._find_pushed(self._name_target(image, architecture), architecture)
-        elif local or not await self._find_copy(image, architecture):
+            await self.is_pushed(image, architecture)
+        elif local is None and (copy := await self._find_copy(image, architecture)):
+            await self._select_credential(copy.reference, DEFAULT_PROJECT)
+        else:
             await self._require_allowed_registry(image)
+            await self._select_credential(image, project)
+
+    async def _select_credential(self, image: str, project: str) -> RegistryCredential | None:
+        return await self._pull_credentials.select(image, project, trusted=self._is_in_own_registry(image))
 
     async def _ensure(self, image: str, source: ImageSource | None, architecture: str, project: str) -> _Location:
         async with self._locks.setdefault(image, asyncio.Lock()):
@@ -256,7 +281,7 @@ class ClusterImages:
             return f"{self._registry}/{_BUILT_PREFIX}{name}:{reference.version}-{architecture}"
         label = re.sub(r"[^A-Za-z0-9.-]", "-", f"{name}-{reference.version}")[:80]
         digest = hashlib.sha256(f"{reference.name}:{reference.version}".encode()).hexdigest()[:24]
-        return f"{self._registry}/{_PREBUILT_REPOSITORY}:{label}-{digest}-{architecture}"
+        return f"{self._registry}/{PREBUILT_REPOSITORY}:{label}-{digest}-{architecture}"
 
     async def _require_allowed_registry(self, image: str) -> None:
         if not self._is_in_own_registry(image):

@@ -98,7 +98,7 @@ async def write_pod_data(
     if data.secret:
         is_default = image.credential_project == DEFAULT_PROJECT
         annotations = {} if is_default else {"annotations": {CREDENTIAL_ANNOTATION: image.credential_project}}
-        await cluster.apply_owned(data.build_secret(metadata | annotations))
+        await _write_secret(cluster, data.build_secret(metadata | annotations))
     if data.config:
         await cluster.apply_owned(data.build_config_map(metadata))
     if is_task_app(spec.app):  # The policies of its component select the run of a job.
@@ -143,6 +143,17 @@ async def _select_user(
             )
         spec = spec.model_copy(update={"user": user})
     return restrict_spec(spec, image.user, policy.namespace)
+
+
+async def _write_secret(cluster: Cluster, manifest: Object) -> None:
+    try:
+        await cluster.apply_owned(manifest)
+    except ProviderRefused as error:
+        # Its type changes when it gains or loses a pull credential.
+        if "immutable" not in error.message:
+            raise
+        await cluster.delete_owned(kinds.SECRET, manifest["metadata"]["namespace"], manifest["metadata"]["name"])
+        await cluster.apply_owned(manifest)
 
 
 async def _resolve_data(cluster: Cluster, spec: InstanceSpec, image: PodImage, secrets: SecretReader) -> PodData:

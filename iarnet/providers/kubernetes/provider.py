@@ -140,9 +140,9 @@ class KubernetesProvider(NativeServicesMixin):
         """Return whether the cluster's registry has a built image."""
         return await self.images.is_pushed(image, self.info.architecture)
 
-    async def check_image(self, app: str, image: str, source: ImageSource | None) -> None:
+    async def check_image(self, app: str, image: str, source: ImageSource | None, project: str) -> None:
         """Check that an image can reach the cluster, without pushing it."""
-        await self.images.check(app, image, source, self.info.architecture)
+        await self.images.check(app, image, source, self.info.architecture, project)
 
     async def check_admission(self, spec: InstanceSpec, source: ImageSource | None) -> None:
         """Check an instance against the rules of its namespace and the provider's options. Nothing is changed."""

@@ -1,4 +1,4 @@
-"""A read-only client of OCI registries, so that a node needs no Docker engine to find an image.
+"""A client of OCI registries that stores nothing there, so that a node needs no Docker engine to find an image.
 
 Protocols: https://github.com/opencontainers/distribution-spec/blob/main/spec.md and
 https://distribution.github.io/distribution/spec/auth/token/
@@ -10,7 +10,7 @@ import json
 import re
 import ssl
 from collections.abc import AsyncIterator, Collection, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,11 +18,12 @@ from typing import Any
 import httpx
 
 from iarnet.config.sections import is_loopback
-from iarnet.errors import ImageUnavailable, ProviderError, SourceError
+from iarnet.errors import IarnetError, ImageUnavailable, ProviderError, SourceError
 from iarnet.models.image import can_execute, is_image_name
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import (
     DOCKER_HUB,
+    PREBUILT_REPOSITORY,
     ImageDescription,
     ImageReference,
     RegistryCredential,
@@ -57,6 +58,7 @@ class RegistryClient:
         allowlist: The private hosts from which applications' images may be pulled.
         insecure_registries: The registries that may be reached over plain HTTP, besides those on loopback addresses.
         ca_bundle: CA certificates to trust in addition to the system's.
+        push_prefixes: Each `HOST[:PORT][/PATH]` under which the node pushes.
     """
 
     def __init__(
@@ -66,7 +68,9 @@ class RegistryClient:
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
         insecure_registries: Collection[str] = (),
         ca_bundle: Path | None = None,
+        push_prefixes: Collection[str] = (),
     ) -> None:
+        self._push_prefixes = [prefix for prefix in push_prefixes if prefix]
         self.credentials = credentials
         self.allowlist = allowlist
         self._insecure = HostAllowlist(tuple(insecure_registries))
@@ -106,10 +110,42 @@ class RegistryClient:
     async def verify_credential(self, credential: RegistryCredential, *, trusted: bool = True) -> None:
         """Check that a registry accepts a credential. See `describe_image` for `trusted` and the errors."""
         async with self._connect(credential.registry, credential, trusted=trusted) as session:
-            response = await session.get("")
+            response = await session.request("GET", "")
             if response.status in (401, 403):
                 raise session.create_denied_error()
             session.require_success(response)
+
+    async def requires_login(self, image: str, *, trusted: bool) -> bool:
+        """Return whether a registry denies an image's manifest to anonymous clients. Raises as `describe_image`."""
+        reference = parse_image_reference(image)
+        async with self._connect(reference.registry, None, trusted=trusted) as session:
+            return await session.try_request("HEAD", f"{reference.repository}/manifests/{reference.version}") is None
+
+    async def can_push(self, repository: str, credential: RegistryCredential, *, trusted: bool) -> bool:
+        """Return whether a credential may start a blob upload, which is canceled. Raises as `describe_image`.
+
+        `repository` includes the registry's host. See "Pushing blobs" in the distribution specification.
+        """
+        reference = parse_image_reference(repository)
+        async with self._connect(reference.registry, credential, trusted=trusted) as session:
+            response = await session.try_request("POST", f"{reference.repository}/blobs/uploads/")
+            if response is None or response.status >= 400:
+                return False
+            await session.cancel_upload(response.headers.get("Location", ""))
+            return True
+
+    async def find_writable_repository(self, credential: RegistryCredential, *, trusted: bool) -> str:
+        """Return a repository to which a credential can push, or "". Raises as `describe_image`.
+
+        Registries grant access per repository and cannot list the grants. This tries the node's own paths in the
+        registry, and that of the account.
+        """
+        for prefix in (*self._push_prefixes, f"{credential.registry}/{credential.username.lower()}"):
+            name = f"{prefix}/{PREBUILT_REPOSITORY}"
+            is_candidate = is_image_name(name) and parse_image_reference(name).registry == credential.registry
+            if is_candidate and await self.can_push(name, credential, trusted=trusted):
+                return name
+        return ""
 
     @asynccontextmanager
     async def _connect(
@@ -166,7 +202,7 @@ class _Session:
 
     async def read_document(self, path: str, digest: str) -> tuple[str, Any] | None:
         """Return the digest and content of a JSON document, or None if it is missing. `digest` may be a tag."""
-        response = await self.get(f"{path}/{digest}")
+        response = await self.request("GET", f"{path}/{digest}")
         # Registries that issue tokens do not reveal whether a repository exists.
         if response.status == 404 or (response.status in (401, 403) and self._authorization.startswith("Bearer")):
             return None
@@ -176,13 +212,31 @@ class _Session:
             raise ValueError("the content does not have the requested digest")
         return actual, json.loads(response.body)
 
-    async def get(self, path: str) -> _Response:
+    async def request(self, method: str, path: str) -> _Response:
         """Request a path below `/v2/`, authenticating if the registry asks for it."""
-        response = await self._get_from_registry(path)
+        response = await self._send_to_registry(method, path)
         if response.status == 401 and not self._authorization:
             self._authorization = await self._answer_challenge(response.headers.get("WWW-Authenticate", ""))
-            response = await self._get_from_registry(path)
+            response = await self._send_to_registry(method, path)
         return response
+
+    async def try_request(self, method: str, path: str) -> _Response | None:
+        """Send a request, and return None if it is denied. Raises `ProviderError` for a temporary failure."""
+        try:
+            response = await self.request(method, path)
+        except ImageUnavailable:  # denied by the token service
+            return None
+        if response.status == 429 or response.status >= 500:
+            self.require_success(response)
+        return None if response.status in (401, 403) else response
+
+    async def cancel_upload(self, location: str) -> None:
+        """Try to cancel a blob upload. Not every account may, and registries delete abandoned uploads themselves."""
+        with suppress(IarnetError, httpx.HTTPError, httpx.InvalidURL, ValueError):
+            path = self._base.join(location).raw_path.decode()
+            if "/blobs/uploads/" in path:
+                self._authorization = ""  # a token for pushing need not allow it
+                await self.request("DELETE", path.removeprefix("/v2/"))
 
     def require_success(self, response: _Response) -> None:
         """Raise `ImageUnavailable` or, for a temporary failure, `ProviderError` unless the status is 200."""
@@ -204,9 +258,9 @@ class _Session:
             hint=f"Store a valid credential: `iarnet admin registries set {self._registry} --username NAME`.",
         )
 
-    async def _get_from_registry(self, path: str) -> _Response:
+    async def _send_to_registry(self, method: str, path: str) -> _Response:
         try:
-            return await self._follow(httpx.URL(f"{self._base}{path}"), self._authorization)
+            return await self._follow(method, httpx.URL(f"{self._base}{path}"), self._authorization)
         except httpx.ConnectError as error:
             # As in Docker, an insecure registry is tried with TLS first.
             if (
@@ -216,7 +270,7 @@ class _Session:
             ):
                 raise
         self._base = self._base.copy_with(scheme="http")
-        return await self._follow(httpx.URL(f"{self._base}{path}"), self._authorization)
+        return await self._follow(method, httpx.URL(f"{self._base}{path}"), self._authorization)
 
     async def _answer_challenge(self, challenge: str) -> str:
         basic = f"Basic {encode_basic_auth(self._credential)}" if self._credential else ""
@@ -227,7 +281,7 @@ class _Session:
         parameters = dict(_CHALLENGE_PARAMETER.findall(challenge))
         realm = httpx.URL(parameters["realm"])
         query = {name: parameters[name] for name in ("service", "scope") if name in parameters}
-        response = await self._follow(realm.copy_merge_params(query), basic)
+        response = await self._follow("GET", realm.copy_merge_params(query), basic)
         self.require_success(response)
         issued = json.loads(response.body)
         token = issued.get("token") or issued["access_token"]
@@ -236,18 +290,18 @@ class _Session:
             raise ValueError("the token is malformed")
         return f"Bearer {token}"
 
-    async def _follow(self, url: httpx.URL, authorization: str) -> _Response:
+    async def _follow(self, method: str, url: httpx.URL, authorization: str) -> _Response:
         """Follow redirects. Only the first origin gets `authorization`; blobs are often served by other hosts."""
         origin = (url.scheme, url.netloc)
         for _ in range(_MAX_REDIRECTS + 1):
             is_authorized = authorization and (url.scheme, url.netloc) == origin
-            response = await self._send(url, {"Authorization": authorization} if is_authorized else {})
+            response = await self._send(method, url, {"Authorization": authorization} if is_authorized else {})
             if response.status not in (301, 302, 303, 307, 308):
                 return response
             url = url.join(response.headers["Location"])
         raise ValueError("too many redirects")
 
-    async def _send(self, url: httpx.URL, headers: Mapping[str, str]) -> _Response:
+    async def _send(self, method: str, url: httpx.URL, headers: Mapping[str, str]) -> _Response:
         if url.scheme != "https" and "Authorization" in headers and not self._may_use_http(url):
             raise ImageUnavailable(
                 f"Registry {self._registry} asks for the credential at {url.host} without TLS.",
@@ -255,7 +309,7 @@ class _Session:
                 hint="Enable TLS on that host, or add it to builds.insecure_registries.",
             )
         accepted = {"Accept": ", ".join((*_MANIFEST_TYPES, "application/json")), "Accept-Encoding": "identity"}
-        request = self._http.build_request("GET", url, headers={**accepted, **headers})
+        request = self._http.build_request(method, url, headers={**accepted, **headers})
         async with stream_pinned(self._http, request, await self._resolve(url)) as response:
             body = bytearray()
             async for chunk in response.aiter_raw():

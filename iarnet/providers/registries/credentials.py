@@ -1,7 +1,8 @@
 """The stored credentials of private registries.
 
-A password is its project's secret `@registries/{registry}/{username}`. No name that the API or a repository may refer
-to has an `@`, so a password cannot be bound to a variable, and thereby reach an instance or a peer.
+A password is its project's secret `@registries/{registry}/{username}`, with `+pull` after the registry if it is
+pull-only. No name that the API or a repository may refer to has an `@`, so a password cannot be bound to a variable,
+and thereby reach an instance or a peer.
 """
 
 import asyncio
@@ -21,20 +22,25 @@ from iarnet.secrets.base import (
     split_secret_name,
 )
 
+_PULL_ONLY_SUFFIX = "+pull"
+
 
 class RegistryCredentials:
-    """At most one credential for each project and registry. Registries are named by normalized hosts.
+    """For each project and registry, at most one credential and one pull-only credential, which clusters get.
 
-    The node uses those of the default project for itself, such as to push to `builds.registry`.
+    Registries are named by normalized hosts. The node uses the credentials of the default project for itself, such
+    as to push to `builds.registry`.
     """
 
     def __init__(self, secrets: SecretStore) -> None:
         self._secrets = secrets
         self._lock = asyncio.Lock()
 
-    async def save(self, credential: RegistryCredential, project: str = DEFAULT_PROJECT) -> None:
-        """Store a credential, replacing the project's previous one for the registry."""
-        prefix = _build_prefix(project, credential.registry)
+    async def save(
+        self, credential: RegistryCredential, project: str = DEFAULT_PROJECT, *, pull_only: bool = False
+    ) -> None:
+        """Store a credential, replacing the project's previous one of its kind for the registry."""
+        prefix = _build_prefix(project, credential.registry, pull_only=pull_only)
         name = f"{prefix}/{quote(credential.username, safe='')}"
         async with self._lock:
             await self._secrets.put(name, credential.password)
@@ -42,42 +48,51 @@ class RegistryCredentials:
                 if other != name:
                     await self._secrets.delete(other)
 
-    async def delete(self, registry: str, project: str = DEFAULT_PROJECT) -> None:
-        """Delete a project's credential for a registry. Raises `NotFound`."""
+    async def delete(self, registry: str, project: str = DEFAULT_PROJECT, *, pull_only: bool = False) -> None:
+        """Delete one of a project's credentials for a registry. Raises `NotFound`."""
+        prefix = _build_prefix(project, registry, pull_only=pull_only)
         async with self._lock:
-            if registry not in await self.list_usernames(project):
-                hint = "List the stored credentials with `iarnet admin registries ls`."
-                raise NotFound(f"No credential is stored for {registry}.", where=registry, hint=hint)
-            await self._secrets.delete(_build_prefix(project, registry))
+            if not await self._secrets.names(prefix):
+                raise NotFound(
+                    f"No {'pull-only ' if pull_only else ''}credential is stored for {registry}.",
+                    where=registry,
+                    hint="List them with `iarnet admin registries ls`. Deleting a pull-only one needs --pull-only.",
+                )
+            await self._secrets.delete(prefix)
 
-    async def list_usernames(self, project: str = DEFAULT_PROJECT) -> dict[str, str]:
-        """Return the username for each registry for which a project has a credential."""
+    async def list_usernames(self, project: str = DEFAULT_PROJECT) -> dict[tuple[str, bool], str]:
+        """Return the username of each of a project's credentials, by its registry and whether it is pull-only."""
         names = await self._secrets.names(qualify_secret_name(project, REGISTRY_SECRET_PREFIX))
-        return {registry: unquote(username) for *_, registry, username in (name.split("/") for name in names)}
+        return {
+            (key.removesuffix(_PULL_ONLY_SUFFIX), key.endswith(_PULL_ONLY_SUFFIX)): unquote(username)
+            for *_, key, username in (name.split("/") for name in names)
+        }
 
     async def list_projects(self, registry: str) -> set[str]:
         """Return the projects that have a credential for a registry."""
-        return {project for project, each in await self._list_keys() if each == registry}
+        return {project for project, each in await self.list_registries() if each == registry}
 
     async def find(self, image: str, project: str = DEFAULT_PROJECT) -> RegistryCredential | None:
-        """Return a project's credential for exactly the host and port that an image name refers to, if it has one."""
-        return await self._read(project, parse_image_reference(image).registry)
+        """Return a project's credential, or else its pull-only one, for exactly an image name's host and port."""
+        registry = parse_image_reference(image).registry
+        return await self._read(project, registry, pull_only=False) or await self.find_pull_only(registry, project)
 
-    async def list_all(self) -> list[tuple[str, RegistryCredential]]:
-        """Return every credential with its project."""
-        return [(key[0], found) for key in await self._list_keys() if (found := await self._read(*key))]
+    async def find_pull_only(self, registry: str, project: str = DEFAULT_PROJECT) -> RegistryCredential | None:
+        """Return a project's pull-only credential for a registry, if it has one."""
+        return await self._read(project, registry, pull_only=True)
 
-    async def _list_keys(self) -> list[tuple[str, str]]:
-        """Return the project and the registry of each credential."""
+    async def list_registries(self) -> list[tuple[str, str]]:
+        """Return each project and registry for which any credential is stored."""
         stored = [
             *await self._secrets.names(REGISTRY_SECRET_PREFIX),
             *await self._secrets.names(PROJECT_SECRET_PREFIX),
         ]
         names = ((project, name.split("/")) for project, name in map(split_secret_name, stored))
-        return sorted({(project, parts[1]) for project, parts in names if parts[0] == REGISTRY_SECRET_PREFIX})
+        keys = ((project, parts[1]) for project, parts in names if parts[0] == REGISTRY_SECRET_PREFIX)
+        return sorted({(project, key.removesuffix(_PULL_ONLY_SUFFIX)) for project, key in keys})
 
-    async def _read(self, project: str, registry: str) -> RegistryCredential | None:
-        for name in await self._secrets.names(_build_prefix(project, registry)):
+    async def _read(self, project: str, registry: str, *, pull_only: bool) -> RegistryCredential | None:
+        for name in await self._secrets.names(_build_prefix(project, registry, pull_only=pull_only)):
             with suppress(NotFound):  # replaced or deleted just now
                 return RegistryCredential(registry, unquote(name.rpartition("/")[2]), await self._secrets.get(name))
         return None
@@ -93,5 +108,7 @@ def format_docker_config(credential: RegistryCredential) -> str:
     return json.dumps({"auths": {credential.server_address: {"auth": encode_basic_auth(credential)}}})
 
 
-def _build_prefix(project: str, registry: str) -> str:
-    return qualify_secret_name(project, f"{REGISTRY_SECRET_PREFIX}/{registry}")
+def _build_prefix(project: str, registry: str, *, pull_only: bool) -> str:
+    return qualify_secret_name(
+        project, f"{REGISTRY_SECRET_PREFIX}/{registry}{_PULL_ONLY_SUFFIX if pull_only else ''}"
+    )

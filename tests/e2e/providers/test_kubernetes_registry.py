@@ -13,7 +13,14 @@ from tests.support.node.harness import NodeProcess, run_node
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
-from tests.support.providers.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
+from tests.support.providers.private_registry import (
+    PASSWORD,
+    READER,
+    READER_PASSWORD,
+    USERNAME,
+    PrivateRegistry,
+    run_private_registry,
+)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
@@ -35,7 +42,7 @@ def first_node(kube: KubernetesCluster) -> dict[str, str]:
 @pytest.fixture
 def registry(tmp_path: Path, kube: KubernetesCluster, first_node: dict[str, str]) -> Iterator[PrivateRegistry]:
     """A registry at the same loopback address on this machine and on the first node, so it needs no TLS."""
-    with run_private_registry(tmp_path / "registry", data=tmp_path / "images") as local:
+    with run_private_registry(tmp_path / "registry", data=tmp_path / "images", with_reader=True) as local:
         port, namespace = local.address.partition(":")[2], kube.create_namespace()
         relay = ["nc", "-ll", "-p", port, "-e", "nc", kube.machine_address, port]
         spec = {
@@ -46,7 +53,9 @@ def registry(tmp_path: Path, kube: KubernetesCluster, first_node: dict[str, str]
         }
         metadata = {"name": "relay", "namespace": namespace}
         kube.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
-        with run_private_registry(tmp_path / "for-nodes", f"{kube.machine_address}:{port}", tmp_path / "images"):
+        with run_private_registry(
+            tmp_path / "for-nodes", f"{kube.machine_address}:{port}", tmp_path / "images", with_reader=True
+        ):
             kube.kubectl("wait", "--for=condition=Ready", "pod/relay", f"--namespace={namespace}", "--timeout=200s")
             yield local
 
@@ -76,6 +85,9 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
         path = f"/api/v1/registries/{registry.address}"
         assert node.api("PUT", path, login | {"password": "wrong password"}).status_code == 400
         node.api("PUT", path, login).raise_for_status()
+        assert f"iarnet admin registries set {registry.address} --pull-only" in node.cli("plan", APP).err
+        assert f"can push to {registry.address}/team/" in node.api("PUT", path, login | {"pull_only": True}).text
+        node.api("PUT", path, {"username": READER, "password": READER_PASSWORD, "pull_only": True}).raise_for_status()
         assert node.api("GET", "/api/v1/secrets").json()["names"] == []
         assert "this node has no Docker engine" in node.cli("plan", APP).err
 
@@ -84,6 +96,12 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
         [pod] = kube.get("pods", "--all-namespaces", owned)["items"]
         assert pod["spec"]["containers"][0]["image"].startswith(f"{registry.address}/team/iarnet-{APP}@sha256:")
         assert read_version(node) == "first"
+        [name] = (each["name"] for each in pod["spec"]["imagePullSecrets"])
+        secret = kube.get("secret", name, f"--namespace={pod['metadata']['namespace']}")
+        auth = json.loads(base64.b64decode(secret["data"][".dockerconfigjson"]))["auths"][registry.address]["auth"]
+        username, _, password = base64.b64decode(auth).decode().partition(":")
+        assert registry.request("GET", f"team/iarnet-{APP}/tags/list", (username, password)).status_code == 200
+        assert registry.request("POST", f"team/iarnet-{APP}/blobs/uploads/", (username, password)).status_code == 401
 
         source.replace("Dockerfile", "first", "second").commit()
         node.ok("deploy", APP)

@@ -2,10 +2,13 @@
 
 import asyncio
 import subprocess
+import time
 import uuid
 from base64 import b64decode
 from collections.abc import AsyncIterator
 from datetime import datetime
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import docker
@@ -19,6 +22,7 @@ from iarnet.errors import (
     InstanceFailed,
     InsufficientCapacity,
     NotReady,
+    PrerequisiteMissing,
     ProviderRefused,
     SpecMismatch,
     VolumeUnavailable,
@@ -32,14 +36,17 @@ from iarnet.providers.kubernetes import kinds, launcher
 from iarnet.providers.kubernetes.cluster import get_condition
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
+from iarnet.providers.kubernetes.pull_credentials import PullCredentials, has_pull_secret
 from iarnet.providers.kubernetes.pull_secrets import refresh_pull_secrets
 from iarnet.providers.kubernetes.workloads import watch_workloads
+from iarnet.providers.registries.client import RegistryClient
 from iarnet.providers.registries.credentials import RegistryCredentials, format_docker_config
 from iarnet.secrets.base import variable_secret_prefix
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
+from tests.support.providers.private_registry import run_private_registry
 from tests.support.providers.provider_harness import PORT, PlainSecrets, instance_spec
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
@@ -171,12 +178,36 @@ async def test_new_login_reaches_only_the_pull_secrets_of_its_project_and_regist
         workload = await launcher.create_workload(await watch_workloads(harness.cluster), spec, image, PlainSecrets())
         await launcher.write_pod_data(harness.cluster, workload, spec, image, PlainSecrets())
 
-    await credentials.save(new := RegistryCredential(old.registry, "ada", "new"), "red")
+    await credentials.save(new := RegistryCredential(old.registry, "ada", "new"), "red", pull_only=True)
+    await credentials.save(old, "default", pull_only=True)
     await refresh_pull_secrets(harness.cluster, credentials)
     secrets = await harness.client.list(kinds.SECRET, harness.namespace)
     assert [{b64decode(value).decode() for value in secret["data"].values()} for secret in secrets] == [
-        {format_docker_config(credential), "key"} for credential in (new, old, other)
+        {config, "key"} for config in (*map(format_docker_config, (new, old)), '{"auths": {"two.example": {}}}')
     ]
+
+    await launcher.write_pod_data(harness.cluster, workload, spec, PodImage(spec.image), PlainSecrets())
+    assert (await harness.client.list(kinds.SECRET, harness.namespace))[-1]["type"] == "Opaque"
+
+
+async def test_no_credential_is_needed_for_anonymous_pulls_or_with_the_operators_secret(
+    harness: KubernetesHarness, tmp_path: Path
+) -> None:
+    credentials = RegistryCredentials(EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)))
+    options = harness.cluster.options.model_copy(update={"namespace": "default", "pull_secrets": (harness.app,)})
+    covers = partial(has_pull_secret, harness.client, options)
+    selection = PullCredentials("lab", RegistryClient(credentials), covers, time.monotonic)
+    await credentials.save(RegistryCredential(harness.kube.registry, "ada", "can push"))
+    assert await selection.select(harness.kube.push_image(IMAGE), "default", trusted=True) is None
+
+    with run_private_registry(tmp_path / "registry") as registry:
+        await credentials.save(registry.credential)
+        with pytest.raises(PrerequisiteMissing):
+            await selection.select(f"{registry.address}/web:1", "default", trusted=True)
+        harness.kube.delete_later("secret", harness.app)
+        login = (f"--docker-server=http://{registry.address}/v2/", "--docker-username=a", "--docker-password=b")
+        harness.kube.kubectl("create", "secret", "docker-registry", harness.app, *login)
+        assert await selection.select(f"{registry.address}/web:1", "default", trusted=True) is None
 
 
 async def test_replicas_prefer_different_nodes(harness: KubernetesHarness) -> None:

@@ -32,10 +32,13 @@ __all__ = ["engine", "shop"]
 
 pytestmark = pytest.mark.docker
 
+LOOPBACK = "127.0.0.1"
+"""Allows a registry and its token service, which has another port."""
+
 
 @pytest.fixture
 def registry(tmp_path: Path) -> Iterator[PrivateRegistry]:
-    with run_private_registry(tmp_path / "registry") as running:
+    with run_private_registry(tmp_path / "registry", with_reader=True) as running:
         yield running
 
 
@@ -43,6 +46,7 @@ def registry(tmp_path: Path) -> Iterator[PrivateRegistry]:
 async def credentials(registry: PrivateRegistry) -> RegistryCredentials:
     stored = RegistryCredentials(EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)))
     await stored.save(registry.credential)
+    await stored.save(registry.reader, pull_only=True)
     return stored
 
 
@@ -93,7 +97,7 @@ async def test_a_built_image_is_referenced_by_digest_and_then_needs_no_builder(
     assert name == f"{prefix}/iarnet-{shop.app}"
     assert registry.request("GET", f"team/iarnet-{shop.app}/manifests/{digest}").is_success
     assert (pushed.volume_paths, pushed.architecture) == (("/data",), architecture)
-    assert pushed.docker_config == format_docker_config(registry.credential)
+    assert pushed.docker_config == format_docker_config(registry.reader)
     assert pushed.docker_config not in repr(pushed)
     assert shop.images() == [image]
     found = shop.engine.inspect_image(image)
@@ -138,6 +142,27 @@ async def test_an_image_that_only_the_engine_has_is_pushed_again_when_it_changes
         await images.ensure(name, builder, "s390x")
 
 
+@pytest.mark.parametrize("with_reader", [True, False])
+async def test_a_cluster_never_gets_a_credential_that_can_push(tmp_path: Path, *, with_reader: bool) -> None:
+    credentials = RegistryCredentials(EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)))
+    with run_private_registry(tmp_path / "registry", with_reader=with_reader) as registry:
+        images, image = create_images(credentials, "", LOOPBACK), f"{registry.address}/acme/base:1"
+        await credentials.save(registry.credential, "red")
+        for attempt in (
+            images.check("shop", image, None, "amd64", "red"),
+            images.resolve("shop", image, "amd64", "red"),
+        ):
+            with pytest.raises(PrerequisiteMissing, match="no pull-only credential") as raised:
+                await attempt
+            assert f"registries set {registry.address} --pull-only" in raised.value.hint
+
+        await credentials.save(registry.credential, "red", pull_only=True)
+        with pytest.raises(PrerequisiteMissing, match=f"can push to {registry.address}/acme/base"):
+            await images.resolve("shop", image, "amd64", "red")
+        [uploads] = (tmp_path / "registry").rglob("_uploads")
+        assert list(uploads.glob("*/data")) == [], "the upload was not canceled"
+
+
 async def test_a_cluster_pulls_other_images_directly(
     shop: BuildFixture,
     builder: DockerBuilder,
@@ -148,14 +173,14 @@ async def test_a_cluster_pulls_other_images_directly(
 ) -> None:
     with pytest.raises(InvalidUrl, match="private network"):
         await create_images(credentials, "").ensure(private_image, builder, architecture)
-    images = create_images(credentials, "", registry.address)
+    images = create_images(credentials, "", LOOPBACK)
     await images.ensure(private_image, builder, architecture)
     direct = await images.resolve(shop.app, private_image, architecture)
     assert (direct.reference, direct.volume_paths, direct.architecture) == (private_image, ("/data",), "")
     assert direct.docker_config
 
     registry.stop()
-    unknown = await create_images(credentials, "", registry.address).resolve(shop.app, private_image, architecture)
+    unknown = await create_images(credentials, "", LOOPBACK).resolve(shop.app, private_image, architecture)
     assert (unknown.reference, unknown.volume_paths) == (private_image, None)
 
 

@@ -18,3 +18,6 @@ class OfflineRegistryClient(RegistryClient):
     async def verify_credential(self, credential: RegistryCredential, *, trusted: bool = True) -> None:
         if credential.password == REJECTED_PASSWORD:
             raise ImageUnavailable("The registry rejected the credential.", hint="Store a valid credential.")
+
+    async def can_push(self, repository: str, credential: RegistryCredential, *, trusted: bool) -> bool:
+        return False

@@ -471,7 +471,13 @@ def test_registry_passwords_are_read_from_stdin_and_never_printed(call):
     assert call(*login, "ada", "--no-verify", stdin=REJECTED_PASSWORD).exit_code == 0
     stored = call(*login, "robot$ci/push", stdin="hunter2\n")
     listed = call("--json", "admin", "registries", "ls")
-    assert document(listed) == {"registries": [{"registry": "registry.lan:5000", "username": "robot$ci/push"}]}
+    expected = {"registry": "registry.lan:5000", "username": "robot$ci/push", "pull_only": False}
+    assert document(listed) == {"registries": [expected]}
+    assert call(*login, "reader", "--pull-only", stdin="hunter3").exit_code == 0
+    reader = expected | {"username": "reader", "pull_only": True}
+    assert document(call("--json", "admin", "registries")) == {"registries": [expected, reader]}
+    assert call("admin", "registries", "rm", "registry.lan:5000", "--pull-only").exit_code == 0
+    assert document(call("--json", "admin", "registries")) == {"registries": [expected]}
     assert "hunter2" not in stored.output + listed.output + call("admin", "registries").output
 
     assert call("admin", "registries", "rm", "registry.lan:5000").exit_code == 0

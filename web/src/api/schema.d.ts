@@ -3073,7 +3073,7 @@ export interface paths {
         };
         /**
          * List registry credentials
-         * @description Return each registry for which the project has a credential, with its username.
+         * @description Return the registry, the username and the kind of each of the project's credentials.
          */
         get: operations["listRegistries"];
         put?: never;
@@ -3094,7 +3094,7 @@ export interface paths {
         get?: never;
         /**
          * Log in to a registry
-         * @description Store a project's credential for pulls, base images and pull secrets, replacing its previous one.
+         * @description Store a project's credential for pulls and base images, replacing its previous one of the same kind.
          *
          *     The credentials of the project `default` also serve the node's pushes to `builds.registry`.
          */
@@ -3102,7 +3102,7 @@ export interface paths {
         post?: never;
         /**
          * Log out of a registry
-         * @description Delete a credential. The pull secrets of existing pods keep it until those are replaced.
+         * @description Delete a credential. The pull secrets of existing pods may keep it until those are replaced.
          */
         delete: operations["deleteRegistry"];
         options?: never;
@@ -18798,10 +18798,14 @@ export interface components {
              * @example ada
              */
             username: string;
+            /** Pull Only */
+            pull_only: boolean;
         };
         /**
          * RegistryLoginBody
          * @description A credential. `password` may be an access token. Unless `verify` is false, the registry must accept it.
+         *
+         *     Clusters get only the credential that is `pull_only`. Verifying it includes that the registry denies it a push.
          */
         RegistryLoginBody: {
             /**
@@ -18819,6 +18823,11 @@ export interface components {
              * @default true
              */
             verify?: boolean;
+            /**
+             * Pull Only
+             * @default false
+             */
+            pull_only?: boolean;
         };
         /**
          * ReleasePhase
@@ -29931,6 +29940,8 @@ export interface operations {
     deleteRegistry: {
         parameters: {
             query?: {
+                /** @description Delete the pull-only credential instead. */
+                pull_only?: boolean;
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };

@@ -13,11 +13,13 @@ export function CredentialDialog({ credential, onClose }: { credential?: Credent
   const [username, setUsername] = useState(credential?.username ?? "");
   const [password, setPassword] = useState("");
   const [verify, setVerify] = useState(true);
-  const exists = useCredentials().data?.some(({ registry }) => registry === name);
+  const [pullOnly, setPullOnly] = useState(credential?.pull_only ?? false);
+  const exists = useCredentials().data?.some((each) => each.registry === name && each.pull_only === pullOnly);
+  const flags = [pullOnly && "--pull-only", !verify && "--no-verify"];
   // The host becomes part of the request's path, which is logged, and a URL may contain a password.
   const isUrl = /[/@]/.test(name);
   async function save() {
-    const body = { username, password, verify };
+    const body = { username, password, verify, pull_only: pullOnly };
     await api.PUT("/api/v1/registries/{registry}", { ...selectCredential(name, credential?.project), body });
     toast.success(t("saved", { name }));
     await refreshCredentials();
@@ -30,7 +32,7 @@ export function CredentialDialog({ credential, onClose }: { credential?: Credent
       title={credential ? t("replaceOf", { name }) : t("add")}
       confirmLabel={t("save")}
       disabled={!name || isUrl || !username || !password}
-      cli={[...projectOption, "admin", "registries", "set", name, "--username", username, !verify && "--no-verify"]}
+      cli={[...projectOption, "admin", "registries", "set", name, "--username", username, ...flags]}
       onConfirm={save}
     >
       {!credential && (
@@ -39,6 +41,7 @@ export function CredentialDialog({ credential, onClose }: { credential?: Credent
           <Field label={t("registry")} hint={t(exists ? "exists" : "registryHint")} error={isUrl && t("invalidHost")}>
             <Input value={name} onChange={(event) => setName(event.target.value.trim())} />
           </Field>
+          <Checkbox label={t("pullOnlyOption")} checked={pullOnly} onCheckedChange={setPullOnly} />
         </>
       )}
       <Field label={t("username")}>
@@ -60,10 +63,11 @@ export function CredentialDialog({ credential, onClose }: { credential?: Credent
 /** Confirm the removal of a credential. */
 export function RemoveCredentialDialog({ credential, onClose }: { credential: Credential; onClose: () => void }) {
   const t = useT();
-  const { registry, project } = credential;
+  const { registry, project, pull_only } = credential;
   const projectOption = useProjectOption(project);
   async function remove() {
-    await api.DELETE("/api/v1/registries/{registry}", selectCredential(registry, project));
+    const { path, query } = selectCredential(registry, project).params;
+    await api.DELETE("/api/v1/registries/{registry}", { params: { path, query: { ...query, pull_only } } });
     await refreshCredentials();
   }
   return (
@@ -72,9 +76,9 @@ export function RemoveCredentialDialog({ credential, onClose }: { credential: Cr
       destructive
       onOpenChange={onClose}
       title={t("removeOf", { name: registry })}
-      description={t("removeEffect")}
+      description={t(pull_only ? "removePullOnlyEffect" : "removeEffect")}
       confirmLabel={t("remove")}
-      cli={[...projectOption, "admin", "registries", "rm", registry]}
+      cli={[...projectOption, "admin", "registries", "rm", registry, pull_only && "--pull-only"]}
       onConfirm={remove}
     />
   );

@@ -2,6 +2,7 @@ import { KeyRound, Pencil, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Can } from "@/access";
 import {
+  Badge,
   Button,
   Card,
   EmptyState,
@@ -51,12 +52,14 @@ export default function RegistriesPage() {
                 </thead>
                 <tbody>
                   {credentials.map((each) => (
-                    <tr key={`${each.project}/${each.registry}`}>
+                    <tr key={`${each.project}/${each.registry}/${each.pull_only}`}>
                       <Td className="font-medium wrap-anywhere">
                         {each.registry}
                         <ProjectBadge project={each.project} className="ml-2 align-middle" />
                       </Td>
-                      <Td className="wrap-anywhere">{each.username}</Td>
+                      <Td className="wrap-anywhere">
+                        {each.username} {each.pull_only && <Badge>{t("pullOnly")}</Badge>}
+                      </Td>
                       <Td data-actions className="whitespace-nowrap text-right">
                         <Can action="registry.manage" project={each.project}>
                           <IconButton

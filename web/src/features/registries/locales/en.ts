@@ -9,6 +9,8 @@ export const en = {
   password: "Password or access token",
   passwordHint: "It is stored encrypted and never shown again.",
   verify: "Check the credential with the registry first",
+  pullOnly: "Pull-only",
+  pullOnlyOption: "Pull-only: it cannot push, and Kubernetes clusters may receive it",
   actions: "Actions",
   add: "Add credential",
   save: "Save",
@@ -17,6 +19,8 @@ export const en = {
   remove: "Remove",
   removeOf: "Remove the credential for {{name}}",
   removeEffect: "Running instances are not affected. The project can no longer pull private images from this registry.",
+  removePullOnlyEffect:
+    "Running instances are not affected. Clusters can no longer pull this registry's private images.",
   empty: "No credentials",
   emptyHint: "Public images need none.",
 };

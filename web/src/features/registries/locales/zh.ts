@@ -12,6 +12,8 @@ export const zh: Translation<typeof en> = {
   password: "密码或访问令牌",
   passwordHint: "加密存储，之后不再显示。",
   verify: "先向镜像仓库验证凭据",
+  pullOnly: "仅拉取",
+  pullOnlyOption: "仅拉取：该凭据不能推送，可以交给 Kubernetes 集群",
   actions: "操作",
   add: "添加凭据",
   save: "保存",
@@ -20,6 +22,7 @@ export const zh: Translation<typeof en> = {
   remove: "移除",
   removeOf: "移除 {{name}} 的凭据",
   removeEffect: "运行中的实例不受影响。该项目将无法再从此镜像仓库拉取私有镜像。",
+  removePullOnlyEffect: "运行中的实例不受影响。集群将无法再从此镜像仓库拉取私有镜像。",
   empty: "暂无凭据",
   emptyHint: "公开镜像不需要凭据。",
 };
