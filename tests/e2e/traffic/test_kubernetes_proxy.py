@@ -25,6 +25,7 @@ from tests.support.node.harness import HTTP, NodeProcess, until
 from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.load import LoadResult, generate_load
 from tests.support.providers.docker_engine import engine_url
+from tests.support.providers.ingress_controller import generate_ingress_class, run_ingress_controller
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_links import find_node
 
@@ -37,6 +38,12 @@ class Site:
 
     node: NodeProcess
     kube: KubernetesCluster
+    defaults: dict[str, str]
+
+    def restart_node(self, **settings: str) -> None:
+        self.node.down()
+        self.node.extra = self.defaults | settings
+        self.node.up(WITHIN_S)
 
     def create_shop(self, directory: Path, name: str, **rollout: Any) -> Shop:
         return replace(create_shop(self.node, directory, name, **rollout), host=self.kube.node_address)
@@ -63,14 +70,16 @@ def site(kubernetes_cluster: KubernetesCluster, tmp_path_factory: pytest.TempPat
 
     with kubernetes_cluster.scope() as kube:
         image = kube.push_image(asyncio.run(build_image()))
-        with run_cluster_node(tmp_path_factory.mktemp("node"), kube, IARNET_GATEWAY__IMAGE=image) as node:
-            yield Site(node, kube)
+        settings = {"IARNET_GATEWAY__IMAGE": image, "IARNET_KUBERNETES__INGRESS_CLASS": generate_ingress_class()}
+        with run_cluster_node(tmp_path_factory.mktemp("node"), kube, **settings) as node:
+            yield Site(node, kube, dict(node.extra))
 
 
 @pytest.fixture(autouse=True)
 def print_diagnostics(site: Site) -> Iterator[None]:
     yield
-    print(site.node.tail(40), site.kube.kubectl("get", "pods,services", "--all-namespaces", "-o=wide"))
+    print(*[line for line in site.node.tail(2000).splitlines() if "api.access" not in line][-30:], sep="\n")
+    print(site.kube.kubectl("get", "pods,services", "--all-namespaces", "-o=wide"))
 
 
 @contextmanager
@@ -142,7 +151,10 @@ def test_canary_gets_its_share_and_fails_no_request(site: Site, tmp_path: Path) 
 
 def test_preview_and_header_reach_the_new_revision_before_its_promotion(site: Site, tmp_path: Path) -> None:
     node, shop = site.node, site.create_shop(tmp_path, "podcolors", strategy="blue-green", keep="1s")
-    with send_load(shop) as load:
+    domain, ingress_class = "podcolors.example.org", node.extra["IARNET_KUBERNETES__INGRESS_CLASS"]
+    with run_ingress_controller(site.kube, ingress_class) as ingress, send_load(shop) as load:
+        node.ok("domains", "create", "-a", shop.name, domain, "web", "--http-only")
+        ingress.get_when_served(f"http://{domain}/")
         shop.deploy("ab", "--set", "web.rollout.strategy=ab", "--set", "web.rollout.header=X-Beta=yes")
         shop.wait_for("awaiting-approval")
         assert (shop.get(), shop.get(**{"X-Beta": "yes"})) == ({"one"}, {"ab"})
@@ -151,8 +163,9 @@ def test_preview_and_header_reach_the_new_revision_before_its_promotion(site: Si
         web = shop.wait_for("awaiting-approval")["components"][0]
         assert web["preview_url"] == f"http://{web['preview_host']}:{shop.port}"
         assert (shop.get(Host=web["preview_host"]), shop.get(), {*load.answers}) == ({"green"}, {"one"}, {"one"})
+        assert {ingress.get(f"http://{domain}/").text for _ in range(10)} == {"one"}
         node.ok("deployments", "rollouts", "promote", "-a", shop.name)
-        assert shop.get() == {"green"}
+        assert (shop.get(), ingress.get(f"http://{domain}/").text) == ({"green"}, "green")
         shop.wait_for("promoted")
         shop.require_only(3)
     assert load.failures == []
@@ -190,9 +203,7 @@ def test_request_is_traced(site: Site, tmp_path: Path) -> None:
     with ExitStack() as stack:
         with find_node(address).enter():
             collector = stack.enter_context(run_collector(host=address))
-        node.down()
-        node.extra |= {"IARNET_TELEMETRY__ENDPOINT": collector.url, "IARNET_TELEMETRY__REQUEST_SAMPLE_RATE": "0.01"}
-        node.up(WITHIN_S)
+        site.restart_node(IARNET_TELEMETRY__ENDPOINT=collector.url, IARNET_TELEMETRY__REQUEST_SAMPLE_RATE="0.01")
         shop = site.create_shop(tmp_path, "podtraced", strategy="rolling")
         response = HTTP.get(f"http://{address}:{shop.port}", headers={"traceparent": f"00-{trace}-{'1' * 16}-01"})
         assert response.text == "one"
@@ -203,3 +214,16 @@ def test_request_is_traced(site: Site, tmp_path: Path) -> None:
         )
         node.ok("apps", "rm", shop.name, "--yes")
         site.wait_until_unproxied(shop)
+
+
+def test_rollout_fails_without_an_outage_if_the_pod_cannot_start(site: Site, tmp_path: Path) -> None:
+    site.restart_node(IARNET_GATEWAY__IMAGE=f"{site.kube.registry}/missing:1")
+    node, shop = site.node, site.create_shop(tmp_path, "podless", strategy="canary")
+    with send_load(shop) as load:
+        failed = node.cli("deploy", shop.name, "--no-fetch", "--set", "web.env.VERSION=two")
+        assert failed.code != 0
+        assert "missing:1" in failed.err
+        shop.wait_for("rolled-back")
+        site.wait_until_unproxied(shop)
+    assert (load.failures, {*load.answers}, len(node.instances(shop.name))) == ([], {"one"}, 1)
+    node.ok("apps", "rm", shop.name, "--yes")
