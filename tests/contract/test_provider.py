@@ -51,6 +51,9 @@ from iarnet.providers.capabilities import (
     require_task_files,
     require_written_files,
 )
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
+from iarnet.providers.docker.port_forwarding import can_dial_containers
+from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
 from iarnet.providers.process.provider import PROCESS_CAPABILITIES
@@ -766,6 +769,7 @@ async def test_connects_to_a_port_that_is_not_published(harness: ProviderHarness
             require_port_forwarding(harness.provider)
         return
     await _until_ready(harness, instance.name)
+    await _start_relay_if_needed(harness, instance.name)
     assert (await _exchange(harness, instance.name, PORT)).startswith(b"HTTP/1.")
     with suppress(NotReady):
         assert await _exchange(harness, instance.name, PORT + 1) == b""
@@ -800,6 +804,16 @@ async def test_frozen_instance_thaws_on_request_or_by_itself(harness: ProviderHa
         await freezing.freeze(name, 60)
     with pytest.raises(NotFound):
         await freezing.freeze("iarnet-absent-web-r1-0", 60)
+
+
+async def _start_relay_if_needed(harness: ProviderHarness, name: str) -> None:
+    """Start the gateway container of an engine behind TLS, as its first service would."""
+    provider = harness.provider
+    if isinstance(provider, DockerProvider) and not can_dial_containers(provider.connection):
+        with pytest.raises(ProviderRefused, match="no gateway runs there"):
+            await _exchange(harness, name, PORT)
+        assert provider.gateway_container
+        await provider.gateway_container.ensure(DEFAULT_BASE_IMAGE, ["sleep", "600"], replace=True)
 
 
 async def _exchange(harness: ProviderHarness, name: str, port: int) -> bytes:

@@ -17,7 +17,7 @@ from iarnet.providers.docker.devices import has_nvidia_runtime
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.network import ipam_gateway_address
-from iarnet.providers.docker.port_forwarding import can_forward_ports
+from iarnet.providers.docker.port_forwarding import can_dial_containers
 from iarnet.providers.docker_engine.client import DockerEngineClient
 from iarnet.providers.docker_engine.connection import MIN_API_VERSION
 from iarnet.providers.docker_engine.errors import unreachable_error
@@ -62,7 +62,7 @@ async def check_engine_health(
         info,
         gateway=local_gateway or remote_gateway,
         lowest_port=lowest_bindable_port() if local_gateway else 1,
-        port_forwarding=can_forward_ports(engine.connection),
+        port_forwarding=remote_gateway or can_dial_containers(engine.connection),
     )
 
 

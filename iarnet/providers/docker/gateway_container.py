@@ -122,11 +122,12 @@ class GatewayContainer:
             NotFound: The container doesn't exist.
             Conflict: The container is not running.
         """
-        stream = await self._start_relay("connect", where)
-        if not await stream.read():
-            stream.close()
-            raise ConnectionError(stream.stderr_tail.strip() or "refused")
+        stream, _ = await self._connect("connect", where)
         return stream
+
+    async def forward(self, where: str) -> "ForwardedStream":
+        """Connect like `connect`, for a client that may half-close and a server that may send first."""
+        return ForwardedStream(*await self._connect("forward", where))
 
     async def listen(self, path: str) -> ExecStream:
         """Listen on a Unix socket in the container for one connection, replacing any earlier listener."""
@@ -153,6 +154,17 @@ class GatewayContainer:
                 hint=f"Rename it, or remove it with `docker rm {self._name}`.",
             )
         return container
+
+    async def _connect(self, mode: str, where: str) -> tuple[ExecStream, bytes]:
+        """Return the stream, and the data that has arrived together with the relay's confirmation."""
+        stream = await self._start_relay(mode, where)
+        try:
+            if not (first := await stream.read()):
+                raise ConnectionError(stream.stderr_tail.strip() or "refused")
+        except BaseException:
+            stream.close()
+            raise
+        return stream, first[1:]
 
     async def _start_relay(self, mode: str, address: str) -> ExecStream:
         return await open_exec_stream(self._engine, self._name, ["perl", "-e", _RELAY_SCRIPT, mode, address])
@@ -181,6 +193,32 @@ class GatewayContainer:
                 lambda c: c.create_container_from_config(body, name=self._name)  # type: ignore[no-untyped-call]
             )
         await self._engine.call(lambda c: c.start(self._name))
+
+
+class ForwardedStream:
+    """A `ByteStream` through the relay in a gateway container. Its frames are described in `relay.pl`."""
+
+    def __init__(self, stream: ExecStream, received: bytes) -> None:
+        self._stream = stream
+        self._received = received
+
+    async def send(self, data: bytes) -> None:
+        """Write, and wait while the other end does not read."""
+        if data:
+            await self._stream.write(len(data).to_bytes(4) + data)
+
+    async def close_send(self) -> None:
+        """Half-close the connection."""
+        await self._stream.write(bytes(4))
+
+    async def receive(self) -> bytes | None:
+        """Read up to 64 KiB."""
+        data, self._received = self._received, b""
+        return data or await self._stream.read() or None
+
+    def close(self) -> None:
+        """Close the connection without waiting for a server that no longer reads."""
+        self._stream.writer.transport.abort()
 
 
 async def build_gateway_image(engine: DockerEngineClient, images: ImageFetcher, base: str, binary: Path) -> str:

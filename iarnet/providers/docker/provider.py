@@ -132,7 +132,7 @@ class DockerProvider:
         route_image: Image with Perl that changes network interfaces and measures storage where this process can't.
         egress: The metadata addresses that instances may reach.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
-        devices: The devices of the engine's machine, if that is this one.
+        devices: The devices of the engine's machine, if any are known.
         list_endpoints: Returns the addresses that the gateway sends traffic to, which no new container gets.
         clock: Returns the Unix time in seconds.
     """
@@ -488,7 +488,7 @@ class DockerProvider:
     async def connect(self, name: str, port: int) -> AsyncIterator[ByteStream]:
         """Connect to a port of the container's own address."""
         instance = instance_from_container(await self._require_container(name), self.info.id)
-        async with connect_container(self.connection, instance, port) as stream:
+        async with connect_container(self.connection, self.gateway_container, instance, port) as stream:
             yield stream
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:

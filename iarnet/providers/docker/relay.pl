@@ -1,5 +1,6 @@
 # Relays stdin and stdout to a socket until either side closes.
 #   connect PATH|HOST:PORT   Connect, and write one byte to stdout to confirm the connection.
+#   forward HOST:PORT        The same, but stdin has frames, each after its 32-bit length. An empty one half-closes.
 #   listen PATH              Kill the previous listener on PATH, then accept one connection.
 use strict;
 use warnings;
@@ -14,9 +15,11 @@ my $socket =
   : $address =~ m{^/}  ? IO::Socket::UNIX->new(Peer => $address)
   :                    IO::Socket::INET->new(PeerAddr => $address);
 $socket or die "$address: $!\n";
-syswrite STDOUT, '+' if $mode eq 'connect';
+syswrite STDOUT, '+' if $mode ne 'listen';
 defined(my $child = fork) or die "$!\n";
-$child ? copy($socket, \*STDOUT) : copy(\*STDIN, $socket);
+if    ($child)             { copy($socket, \*STDOUT) }
+elsif ($mode eq 'forward') { copy_frames(\*STDIN, $socket) }
+else                       { copy(\*STDIN, $socket) }
 kill 'KILL', -getpgrp;
 
 sub accept_one {
@@ -44,6 +47,16 @@ sub read_file {
     local $/;
     open my $in, '<', $path or return '';
     return <$in> // '';
+}
+
+# A server may respond and close before it has read everything, so only the end of the input ends this.
+sub copy_frames {
+    my ($from, $to) = @_;
+    local $SIG{PIPE} = 'IGNORE';
+    while (read($from, my $header, 4) == 4) {
+        read $from, my $data, unpack('N', $header);
+        length $data ? print {$to} $data : shutdown $to, 1;
+    }
 }
 
 sub copy {
