@@ -1,4 +1,4 @@
-"""The devices of this machine: those in the `devices` setting, and the GPUs that NVML reports."""
+"""The devices of a machine: the configured ones, and on this machine also the GPUs that NVML reports."""
 
 import asyncio
 import os
@@ -28,11 +28,17 @@ class DeviceInventory:
     Args:
         configured: The `devices` setting.
         clock: Returns monotonic seconds.
+        is_remote: The devices are on another machine. Neither their files nor NVML can be read, so they are healthy.
     """
 
     def __init__(
-        self, configured: Sequence[DeviceSettings] = (), clock: Callable[[], float] = time.monotonic
+        self,
+        configured: Sequence[DeviceSettings] = (),
+        clock: Callable[[], float] = time.monotonic,
+        *,
+        is_remote: bool = False,
     ) -> None:
+        self._is_remote = is_remote
         self._configured = {device.id: device for device in configured}
         self._clock = clock
         self._nvml = NvmlReader()
@@ -43,6 +49,8 @@ class DeviceInventory:
 
     async def list_devices(self, *, with_nvml: bool) -> tuple[Device, ...]:
         """Return at most `MAX_DEVICES` devices, the configured ones first. NVML is read at most every two seconds."""
+        if self._is_remote:
+            return tuple(map(_describe, self._configured.values()))
         devices = await asyncio.to_thread(inspect_devices, [*self._configured.values()]) if self._configured else []
         if with_nvml:
             devices += [gpu for gpu in await self._list_gpus() if gpu.id not in self._configured]
@@ -82,10 +90,14 @@ def inspect_devices(configured: Sequence[DeviceSettings]) -> list[Device]:
     """Describe configured devices. One is healthy while all its paths are device files. Blocks."""
     devices = []
     for each in configured:
-        device = Device(id=each.id, kind=each.kind, model=each.model, memory_bytes=each.memory_bytes)
+        device = _describe(each)
         problem = next(filter(None, map(_check_path, each.paths)), "")
         devices.append(_mark_unhealthy(device, problem) if problem else device)
     return devices
+
+
+def _describe(device: DeviceSettings) -> Device:
+    return Device(id=device.id, kind=device.kind, model=device.model, memory_bytes=device.memory_bytes)
 
 
 def _check_path(path: str) -> str:

@@ -22,7 +22,7 @@ class DeviceAccess(NamedTuple):
 
 
 class EngineDevices:
-    """Connects an engine with the devices of its machine. `inventory` is None unless that is this machine."""
+    """Connects an engine with the devices of its machine. `inventory` is None if none are known."""
 
     def __init__(self, engine: DockerEngineClient, inventory: DeviceInventory | None, provider_id: str) -> None:
         self._engine = engine

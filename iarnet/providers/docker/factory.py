@@ -5,7 +5,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from iarnet.config.devices import DeviceSettings
+import yaml
+from pydantic import TypeAdapter, ValidationError
+
+from iarnet.config.devices import DeviceList, DeviceSettings
 from iarnet.errors import InvalidInput
 from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegistration
@@ -98,7 +101,8 @@ class DockerProviderFactory:
         if registration.type == "vm" and urlsplit(registration.url).scheme != "ssh":
             raise InvalidInput("A machine is reached over SSH.", where="url", hint="Use a URL like ssh://user@host.")
         gateway_image = None if registration.config.get("gateway") == "false" else self._options.gateway_image
-        return self._create(info, await self._connection(registration, directory), gateway_image)
+        devices = DeviceInventory(_parse_devices(registration.config.get("devices") or "[]"), is_remote=True)
+        return self._create(info, await self._connection(registration, directory), gateway_image, devices)
 
     async def write_credentials(self, registration: ProviderRegistration, directory: Path) -> None:
         """Replace the credential files in a provider's directory. Raises `NotFound` or `InvalidInput`."""
@@ -168,6 +172,21 @@ class DockerProviderFactory:
             devices=devices,
             list_endpoints=self._options.list_endpoints,
         )
+
+
+def _parse_devices(text: str) -> tuple[DeviceSettings, ...]:
+    place: tuple[int | str, ...]
+    try:
+        return TypeAdapter[tuple[DeviceSettings, ...]](DeviceList).validate_python(yaml.safe_load(text))
+    except yaml.YAMLError:
+        place, problem = (), "It is not valid YAML"
+    except ValidationError as error:
+        place, problem = error.errors()[0]["loc"], error.errors()[0]["msg"]
+    raise InvalidInput(
+        f"The list of devices is invalid. {problem}.",
+        where=".".join(map(str, ("config.devices", *place))),
+        hint="Write a list such as [{id: fpga0, kind: fpga, paths: [/dev/xclmgmt256]}].",
+    )
 
 
 def _require(values: dict[str, str], key: str, section: str) -> str:
