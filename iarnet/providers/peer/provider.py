@@ -19,7 +19,7 @@ from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.retention import StoredImage
 from iarnet.models.traffic import AppNetwork
-from iarnet.models.volume_helper import HELPER_COMPONENT, is_volume_helper
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import build_task_instance_name, is_job_instance, is_task_app
 from iarnet.models.written_files import FileQuery, FileScan
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
@@ -339,8 +339,8 @@ class PeerProvider:
         is_task = is_task_app(instance.app) or is_job_instance(instance.name)
         if is_task and instance.state == "exited" and instance.exit_code not in range(256):
             instance = instance.model_copy(update={"exit_code": 255})
-        is_helper = instance.component == HELPER_COMPONENT and is_volume_helper(instance.name)
-        if instance.name not in expected and not is_helper:
+        # The scratch instance of a restore has a helper's name, and a component of its own.
+        if instance.name not in expected and not is_volume_helper(instance.name):
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
         if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
             raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")
