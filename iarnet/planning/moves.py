@@ -244,7 +244,8 @@ def require_unused_spare_copy(move: Move, state: MoveState) -> None:
     """Raise `Conflict` unless the application runs, on a copy that is reachable and is not the move's spare one."""
     app = state.app.name
     if state.revision is None or state.app.status != "running":
-        hint = f"Start or repair it first; see `iarnet status {app}`."
+        action = "Wait until its change has ended" if state.app.status == "deploying" else "Start or repair it first"
+        hint = f"{action}; see `iarnet status {app}`."
         raise Conflict(
             f"{app} is {state.app.status}, so the copy on {move.spare_copy} is kept.", where=app, hint=hint
         )
