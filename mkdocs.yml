@@ -147,6 +147,7 @@ nav:
       - iarnet-yaml.md
       - compose.md
       - tasks.md
+      - features-by-provider.md
       - kubernetes.md
       - resource-types.md
       - scheduling.md

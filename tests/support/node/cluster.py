@@ -81,15 +81,15 @@ class Cluster:
         self.internet = internet
         self._kind = kind
         self._directory = directory
-        self._nodes: list[ClusterNode] = []
+        self.nodes: list[ClusterNode] = []
         self._engines = ExitStack()
 
     def add_node(self, host: Host | None = None, docker_url: str = "none", **extra: str) -> ClusterNode:
         """Create a node without starting it, by default on a new host that all others can reach."""
         defaults = {"IARNET_PEER_LISTEN_ADDR": f":{PEER_PORT}", "IARNET_GATEWAY__ENABLED": "false"}
-        directory = self._directory / f"node{len(self._nodes)}"
+        directory = self._directory / f"node{len(self.nodes)}"
         node = self._kind(directory, docker_url, extra=defaults | extra, host=host or self.internet.add_host())
-        self._nodes.append(node)
+        self.nodes.append(node)
         return node
 
     def add_node_with_engine(
@@ -115,7 +115,7 @@ class Cluster:
         """Stop all nodes concurrently, and remove their engines."""
         with ExitStack() as stack:
             stack.push(self._engines)
-            for node in self._nodes:
+            for node in self.nodes:
                 stack.callback(node.cleanup)
                 if node.process:
                     node.process.send_signal(signal.SIGTERM)

@@ -34,11 +34,11 @@ class CertificateAuthority:
     def pem(self) -> str:
         return self._certificate.public_bytes(Encoding.PEM).decode()
 
-    def issue(self, name: str) -> tuple[str, str]:
-        """Return a certificate and private key for 127.0.0.1."""
+    def issue(self, name: str, address: str = "127.0.0.1") -> tuple[str, str]:
+        """Return a certificate and private key for an IP address."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
-        certificate = _certificate(subject, self._name, key, self._key, is_strict=self._is_strict)
+        certificate = _certificate(subject, self._name, key, self._key, is_strict=self._is_strict, address=address)
         private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
         return certificate.public_bytes(Encoding.PEM).decode(), private.decode()
 
@@ -50,6 +50,7 @@ def _certificate(
     signer: ec.EllipticCurvePrivateKey,
     *,
     is_strict: bool,
+    address: str = "127.0.0.1",
 ) -> x509.Certificate:
     now = datetime.now(UTC)
     builder = (
@@ -61,7 +62,7 @@ def _certificate(
         .not_valid_before(now - timedelta(days=1))
         .not_valid_after(now + timedelta(days=1))
         .add_extension(x509.BasicConstraints(ca=key is signer, path_length=None), critical=True)
-        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))]), critical=False)
+        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))]), critical=False)
     )
     return (add_strict_extensions(builder, key, signer) if is_strict else builder).sign(signer, hashes.SHA256())
 
