@@ -18,6 +18,7 @@ from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from tests.support.node.cluster import Cluster, ClusterNode, create_cluster, start_nodes
 from tests.support.node.harness import HTTP, until
 from tests.support.node.repository import repository
+from tests.support.node.testbed import IMAGES
 
 DECLARATION = """
 components:
@@ -144,7 +145,7 @@ def test_server_is_gone(tmp_path: Path) -> None:
 
 
 def start_server(cluster: Cluster, **settings: str) -> ClusterNode:
-    node = cluster.add_node_with_engine(None, ("busybox:stable", "postgres:15", HELPER_IMAGE), **settings)
+    node = cluster.add_node_with_engine(None, IMAGES, **settings)
     start_nodes(node)
     return node
 
