@@ -16,7 +16,6 @@ OTHER_JSON = {"doctor", "client.py", "task_file.py", "temporal_profile.py"}
 OPTIONAL_KEYS = {
     "install.py": {"public_host"},
     "plan.py": {"base_domain"},
-    "ssh.py": {"sudo"},
     "analyze.py": {"compose_files", "env", "secret_env"},
     "backup_policies.py": {"target"},
     "env.py": {"inherited"},
