@@ -76,7 +76,8 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             new.up()
             assert new.token == token
             until(lambda: get_status(new, "updated") == "degraded", "the later deployment is noticed", WITHIN_S)
-            assert "has changed since the node's backup" in new.ok("apps", "events", "updated").out
+            reason = "has changed since the node's backup"
+            until(lambda: reason in new.ok("apps", "events", "updated").out, "the reason is recorded", WITHIN_S)
             until(lambda: is_serving(url), "the new gateway serves the same address", WITHIN_S)
 
             (container,) = before["revived"]

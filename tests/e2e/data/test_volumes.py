@@ -144,7 +144,14 @@ def test_application_waits_for_its_data_until_it_is_given_up(
         wire.cut()
         wait_for("degraded")
         assert "VolumeUnavailable" in node.cli("volumes", "rm", "pinned/db/data", "--yes").err
-        node.ok("volumes", "rm", "pinned/db/data", "--yes", "--force")
+
+        def abandon() -> bool:
+            # The status is `degraded` before the attempt at a failover has released the lock.
+            done = node.cli("volumes", "rm", "pinned/db/data", "--yes", "--force")
+            assert done.code == 0 or "ChangeInProgress" in done.err, done.err
+            return done.code == 0
+
+        until(abandon, "the volume is given up")
         assert node.ok("--json", "volumes", "ls").json == {"volumes": []}
 
 

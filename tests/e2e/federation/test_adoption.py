@@ -99,7 +99,7 @@ def test_adoption_restores_healing_and_the_old_controller_yields(nodes: Nodes, t
     old.restart_host()
 
     until(lambda: "controller: node2" in old.cli("status", app).out, "the old controller yields", 90)
-    assert "adopted by node node2" in old.cli("deploy", source.url, "--name", app).err
+    assert "node2 controls it" in old.cli("deploy", source.url, "--name", app).err
     wait_for_status(adopter, app, "running")
     until(lambda: call(adopter, app, "back", "store") == "ok\n", "back reaches store", 60)
     old.ok("node", "reconcile", "--remove-volumes", "--yes")
