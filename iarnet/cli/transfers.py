@@ -1,0 +1,91 @@
+"""Downloads that resume and are verified, and the display of a transfer's progress."""
+
+import hashlib
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import IO
+
+from iarnet.cli.output import ConsoleOutput, to_single_line
+from iarnet.errors import Conflict
+
+_PARTIAL_PREFIX = ".iarnet-partial-"
+# Windows has no O_NOFOLLOW, and only Windows has O_BINARY.
+_OPEN_FLAGS = os.O_RDWR | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_BINARY", 0)
+
+
+class PartialFile:
+    """A file that is being downloaded. Its content waits beside the target, also for a later command.
+
+    All methods raise `OSError`.
+
+    Attributes:
+        position: How many bytes have been received, and thus where the download continues.
+    """
+
+    def __init__(self, target: Path, size_bytes: int, sha256: str, *, is_executable: bool = False) -> None:
+        self.target = target
+        self.size_bytes = size_bytes
+        self._sha256 = sha256
+        self._mode = 0o777 if is_executable else 0o666
+        key = hashlib.sha256(os.fsencode(f"{sha256} {target.name}")).hexdigest()
+        self._path = target.with_name(_PARTIAL_PREFIX + key[:32])
+        self._digest = hashlib.sha256()
+        found = self._path.lstat().st_size if os.path.lexists(self._path) else 0
+        self.position = found if found <= size_bytes else 0
+
+    @contextmanager
+    def open(self) -> Iterator[Callable[[bytes], None]]:
+        """Yield a function that appends content. A file that is complete afterward replaces its target.
+
+        Raises:
+            Conflict: The complete content has another checksum. It was discarded, so a repetition starts over.
+        """
+        with os.fdopen(os.open(self._path, _OPEN_FLAGS, self._mode), "r+b") as file:
+            file.truncate(self.position)
+            self._digest = hashlib.file_digest(file, "sha256")
+            yield lambda data: self._append(file, data)
+        if self.position < self.size_bytes:
+            return
+        if self._digest.hexdigest() != self._sha256:
+            self._path.unlink()
+            self.position = 0
+            message = f"The content that was received for {self.target.name} does not match its checksum."
+            raise Conflict(message, where=str(self.target), hint="Run the command again.")
+        self._path.replace(self.target)
+
+    def _append(self, file: IO[bytes], data: bytes) -> None:
+        file.write(data)
+        self._digest.update(data)
+        self.position += len(data)
+
+
+def has_content(path: Path, size_bytes: int, sha256: str) -> bool:
+    """Return whether a path is a regular file with this size and hexadecimal SHA-256. Raises `OSError`."""
+    if path.is_symlink() or not path.is_file() or path.stat().st_size != size_bytes:
+        return False
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest() == sha256
+
+
+@contextmanager
+def show_progress(
+    output: ConsoleOutput, label: str, total_bytes: int | None, done_bytes: int = 0
+) -> Iterator[Callable[[int], None]]:
+    """Yield a function that counts transferred bytes. On a terminal, a progress bar shows them during the block."""
+    if not output.live or output.json:
+        yield lambda _: None
+        return
+    from rich import progress
+
+    columns = (
+        progress.TextColumn("{task.description}", markup=False),
+        progress.BarColumn(),
+        progress.DownloadColumn(binary_units=True),
+        progress.TransferSpeedColumn(),
+        progress.TimeRemainingColumn(),
+    )
+    with progress.Progress(*columns, console=output.err, transient=True, redirect_stdout=False) as bar:
+        task = bar.add_task(to_single_line(label), total=total_bytes, completed=done_bytes)
+        yield lambda count: bar.advance(task, count)
