@@ -11,7 +11,7 @@ from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.claim import SubmitClaimInput
-from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
+from iarnet.models.task import AttemptStep, RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
 from iarnet.runtime.local_health import sleep_real_time
 from iarnet.tasks.claims import ClaimService
 from iarnet.tasks.runner import TaskRunner
@@ -92,16 +92,34 @@ class TaskActivities:
         await self._service.stop(task_id)
 
     @activity.defn
+    async def prepare_task_attempt(self, task_id: str) -> TaskResult:
+        """Start the task's active attempt, if it has one. One that cannot start is ended."""
+        return await self._run_step(task_id, "prepare")
+
+    @activity.defn
     async def run_task_attempt(self, task_id: str) -> TaskResult:
-        """Run the task's active attempt, if it has one, and return the task's state."""
+        """Supervise the task's active attempt, and end it unless it leaves files to collect."""
+        return await self._run_step(task_id, "run")
+
+    @activity.defn
+    async def collect_task_attempt(self, task_id: str) -> TaskResult:
+        """Save the files of the task's active attempt, and end it."""
+        return await self._run_step(task_id, "collect")
+
+    async def _run_step(self, task_id: str, step: AttemptStep) -> TaskResult:
         heartbeats = asyncio.create_task(_send_heartbeats())
         try:
-            task = await self._runner.run_attempt(task_id)
+            task = await self._runner.run_attempt(task_id, until=step)
         except NotFound:  # it has finished and was removed
             return TaskResult(state="stopped", is_finished=True)
         finally:
             heartbeats.cancel()
-        return TaskResult(state=task.state, is_finished=task.is_finished, exit_code=task.exit_code, error=task.error)
+        result = TaskResult(
+            state=task.state, is_finished=task.is_finished, exit_code=task.exit_code, error=task.error
+        )
+        if attempt := task.active_attempt:
+            return result.model_copy(update={"next_step": "collect" if attempt.outcome else "run"})
+        return result
 
 
 async def _send_heartbeats() -> None:

@@ -8,10 +8,15 @@ from temporalio import workflow
 
 from activities.options import LOCAL_ACTIVITY_OPTIONS, RUN_TASK_OPTIONS, provider_watch_task_queue
 from activities.tasks import TaskActivities
-from iarnet.models.task import TaskNotice, TaskResult
+from iarnet.models.task import AttemptStep, TaskNotice, TaskResult
 from workflows.runtime.cancellation import raise_if_cancelled, shield_from_cancel
 
-_STEPS_PER_RUN = 50
+_ATTEMPTS_PER_RUN = 50
+_STEPS = {
+    "prepare": (TaskActivities.prepare_task_attempt, "prepare the image and the files, and start the instance"),
+    "run": (TaskActivities.run_task_attempt, "run the instance until it exits"),
+    "collect": (TaskActivities.collect_task_attempt, "collect the files, and remove the instance"),
+}
 
 
 class TaskAttempts:
@@ -19,10 +24,12 @@ class TaskAttempts:
 
     def __init__(self) -> None:
         self._node = ""
+        self._is_allocation = False
 
     def accept(self, notice: TaskNotice) -> None:
         """Note that the row has been assigned, has finished without running, or waits."""
         self._node = notice.node or self._node
+        self._is_allocation |= notice.is_allocation
         if notice.message:
             workflow.set_current_details(notice.message)
 
@@ -43,23 +50,29 @@ class TaskAttempts:
 
     async def _run_attempts(self, task_id: str, submission: Coroutine[Any, Any, None]) -> TaskResult | None:
         await submission
-        steps = 0
-        while steps < _STEPS_PER_RUN or self._node:
+        attempts = 0
+        while attempts < _ATTEMPTS_PER_RUN or self._node:
             await workflow.wait_condition(lambda: bool(self._node))
             node, self._node = self._node, ""
             workflow.set_current_details(f"Running through node {node}")
-            result = await workflow.execute_activity_method(
-                TaskActivities.run_task_attempt,
-                task_id,
-                task_queue=provider_watch_task_queue(node),
-                summary="start, supervise and remove the instance",
-                **RUN_TASK_OPTIONS,
-            )
+            result = await self._run_step(task_id, node, "run" if self._is_allocation else "prepare")
+            while result.next_step:
+                result = await self._run_step(task_id, node, result.next_step)
             workflow.set_current_details(f"The task is {result.state}.")
             if result.is_finished:
                 return result
-            steps += 1
+            attempts += 1
         return None
+
+    async def _run_step(self, task_id: str, node: str, step: AttemptStep) -> TaskResult:
+        method, summary = _STEPS[step]
+        return await workflow.execute_activity_method(
+            method,
+            task_id,
+            task_queue=provider_watch_task_queue(node),
+            summary="hold the allocation" if self._is_allocation else summary,
+            **RUN_TASK_OPTIONS,
+        )
 
     async def _stop(self, task_id: str, work: "asyncio.Task[TaskResult | None]") -> None:
         await workflow.execute_local_activity_method(TaskActivities.stop_task, task_id, **LOCAL_ACTIVITY_OPTIONS)

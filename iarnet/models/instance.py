@@ -17,6 +17,7 @@ from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import WorkloadType, is_task_app, is_task_instance
 
 _MEMORY_BURST_FACTOR, _MIN_MEMORY_BURST_BYTES = 4, 2 * GIB
@@ -139,7 +140,7 @@ class InstanceSpec(Value):
     @property
     def cpu_limit_millis(self) -> int:
         """The most CPU that the instance may use. A task is held to its request, and a component can burst."""
-        if is_task_app(self.app):
+        if is_task_app(self.app) and not is_volume_helper(self.name):
             return self.resources.cpu_millis
         return self.resources.get_cpu_limit(self.container.cpu_limit_millis)
 

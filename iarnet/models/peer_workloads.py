@@ -15,6 +15,7 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.provider import ProviderCapabilities
 from iarnet.models.resources import Resources
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import WorkloadType, is_task_app
 
 PEER_CONTAINER_OPTIONS = (
@@ -164,7 +165,8 @@ def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
     yield from _check_fields(spec, _SPEC_FIELDS, "")
     if spec.workload != "container" and not is_task_app(spec.app):
         yield Refusal("workload", f"a {spec.workload} that is not a task")
-    if is_task_app(spec.app) and spec.kind != "job":
+    is_helper = is_volume_helper(spec.name) and spec.workload == "container"
+    if is_task_app(spec.app) and spec.kind != "job" and not is_helper:
         yield Refusal("kind", "a task that is not a job")
     if spec.allocation and not is_task_app(spec.app):
         yield Refusal("allocation", "an allocation for anything but a task")

@@ -66,6 +66,7 @@ class ImageDescription:
         digest: The digest of its manifest or index, if a registry described it.
         is_pulled: An engine has it from the repository that its name refers to, so others can pull it too.
         user: Its `USER`, or "" for root.
+        home: Its variable `HOME`, or "".
     """
 
     id: str
@@ -75,6 +76,7 @@ class ImageDescription:
     digest: str = ""
     is_pulled: bool = False
     user: str = ""
+    home: str = ""
 
 
 def get_server_address(registry: str) -> str:

@@ -13,6 +13,7 @@ from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, BandwidthLimit,
 from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
 from iarnet.models.instance import PortBinding
 from iarnet.models.job import JobRun
+from iarnet.models.own_volume import OwnVolume
 from iarnet.models.preemption import Preemption, Priority
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import MIB, Resources
@@ -34,6 +35,9 @@ TaskKind = Literal["task", "claim", "allocation"]
 TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]
 TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | TaskOutcome
 """`blocked` waits for dependencies, and `queued` for capacity. `skipped` means that a dependency did not succeed."""
+
+AttemptStep = Literal["prepare", "run", "collect"]
+"""`prepare` ends once the instance has started, and `run` once it has exited. `collect` saves what it has left."""
 
 WAITING_STATES: tuple[TaskState, ...] = ("blocked", "queued")
 ACTIVE_STATES: tuple[TaskState, ...] = ("starting", "running")
@@ -211,6 +215,7 @@ class TaskAttempt(Value):
     `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
     `preemption` and `failed_member`, the ID of another member of its gang,
     say why it has to stop early. `gang_providers` has the provider of each member, by rank.
+    `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
     """
 
     number: int
@@ -232,6 +237,8 @@ class TaskAttempt(Value):
     preemption: Preemption | None = None
     failed_member: str | None = None
     gang_providers: tuple[str, ...] = ()
+    volume: str = ""
+    volume_note: str = ""
 
     @property
     def was_preempted(self) -> bool:
@@ -255,6 +262,7 @@ class Task(Value):
         terms: Set for the kind `allocation`.
         dependencies: The IDs of the tasks that must succeed first.
         inputs: The stored files that `spec.inputs` stands for.
+        own_volume: Where its checkpoint directory is, or the home directory of a claim.
         index: Its position in an array, from 0.
         array_id: The ID of the first element of its array; empty if it is not part of one.
         gang: The IDs of all members of its gang, by rank; empty if it has none.
@@ -274,6 +282,7 @@ class Task(Value):
     terms: AllocationTerms | None = None
     dependencies: tuple[str, ...] = ()
     inputs: tuple[ResolvedInput, ...] = ()
+    own_volume: OwnVolume | None = None
     index: int = 0
     array_id: str = ""
     gang: tuple[str, ...] = ()
@@ -365,12 +374,14 @@ class TaskNotice(Value):
 
     node: str = ""
     message: str = ""
+    is_allocation: bool = False
 
 
 class TaskResult(Value):
-    """The state of a task after a step of its workflow."""
+    """The state of a task after a step of its workflow. `next_step` is set while its attempt has not ended."""
 
     state: TaskState
     is_finished: bool
+    next_step: AttemptStep | None = None
     exit_code: int | None = None
     error: TaskError | None = None

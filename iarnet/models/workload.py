@@ -3,6 +3,8 @@
 import re
 from typing import Literal
 
+from iarnet.models.volume_helper import is_volume_helper
+
 WorkloadType = Literal["container", "process", "vm"]
 
 TASK_APP = "iarnet-tasks"
@@ -37,4 +39,4 @@ def is_job_instance(instance: str) -> bool:
 
 def is_task_instance(app: str, instance: str) -> bool:
     """Return whether an instance is the attempt of a task or of a job's run, which never starts a second time."""
-    return is_task_app(app) or is_job_instance(instance)
+    return (is_task_app(app) and not is_volume_helper(instance)) or is_job_instance(instance)

@@ -279,7 +279,8 @@ class TaskDispatcher:
             if task.state in WAITING_STATES:
                 return TaskNotice(message=task.message)
             attempt = task.active_attempt
-            return TaskNotice(node=(attempt and homes.get(attempt.provider_id)) or self._policy.node)
+            node = (attempt and homes.get(attempt.provider_id)) or self._policy.node
+            return TaskNotice(node=node, is_allocation=task.kind == "allocation")
 
         await asyncio.gather(*(self._workflows.notify(task, build_notice(task)) for task in tasks))
 

@@ -9,13 +9,16 @@ from contextlib import suppress
 import structlog
 
 from iarnet.errors import Conflict, IarnetError, NotFound
+from iarnet.models.own_volume import OwnVolumeLocation, parse_own_volume_key
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.task import Task
 from iarnet.models.volume import parse_image_volume_key
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.providers.base import Provider, Providers
 from iarnet.store.base import Store
+from iarnet.tasks.own_volume import list_kept_volumes
 
 # Tasks often follow each other, and a network or namespace takes a while to create again.
 _IDLE_DELAY_S = 5.0
@@ -45,21 +48,31 @@ class TaskJanitor:
         self._used_at[provider_id] = time.monotonic()
         self._schedule(provider_id)
 
+    def schedule_volume_cleanup(self, task: Task) -> None:
+        """Clean up, in a few seconds, every provider on which a task has had a volume."""
+        if task.own_volume:
+            holders = {each.provider_id for each in task.own_volume.locations}
+            for provider_id in holders | {each.provider_id for each in task.attempts}:
+                self._schedule(provider_id)
+
     async def clean_up(self, provider: Provider) -> None:
         """Remove the objects that no task needs. Raises `ProviderError`."""
         # The provider is read first: an attempt is stored before anything is created for it.
         objects = [each for each in await provider.list_managed_objects(self._owner) if is_task_app(each.app)]
+        kept = await self._sweep_own_volumes(provider.info.id, objects)
         if not objects:
             return
         busy: set[str | None] = set()
         for each in sorted(objects, key=lambda each: each.kind != "instance"):
-            if each.kind == "network":
+            if each.kind == "network" or is_volume_helper(each.name) or each.name in kept:
                 continue
-            if task := await self._find_user(each, provider.info.id):
+            if not parse_own_volume_key(each.name) and (task := await self._find_user(each, provider.info.id)):
                 busy.add(task.project)
             else:
                 with suppress(Conflict):  # a volume of an instance that is being removed
                     await provider.remove_managed_object(each, TASK_EPOCH)
+                    if parse_own_volume_key(each.name):
+                        await self._store.volumes.delete(TASK_APP, provider.info.id, [each.name])
         async with self._release_locks[provider.info.id]:
             if (leases := await self._store.ledger.list_leases(provider.info.id, TASK_APP)) or busy:
                 await _remove_idle_networks(provider, objects, busy | {lease.project for lease in leases})
@@ -89,6 +102,21 @@ class TaskJanitor:
             await self.clean_up(self._providers.get(provider_id))
         except IarnetError as error:
             log.warning("cleaning up after tasks failed", provider=provider_id, problem=error.message)
+
+    async def _sweep_own_volumes(self, provider_id: str, objects: Iterable[ManagedObject]) -> set[str]:
+        """Forget the own volumes that are neither present nor needed, and return the keys of the volumes to keep."""
+        present = {each.name for each in objects if each.kind == "volume"}
+        recorded = {each.key for each in await self._store.volumes.list(TASK_APP) if each.provider_id == provider_id}
+        kept = set()
+        for key in filter(parse_own_volume_key, present | recorded):
+            with suppress(NotFound):
+                task = await self._store.tasks.get(key.partition("/")[0])
+                if OwnVolumeLocation(provider_id=provider_id, key=key) in list_kept_volumes(task):
+                    kept.add(key)
+        if gone := {*filter(parse_own_volume_key, recorded - present - kept)}:
+            await self._store.volumes.delete(TASK_APP, provider_id, gone)
+        helpers = await self._store.volume_helpers.list_helpers() if present else ()
+        return kept | {volume.key for helper in helpers for volume in helper.volumes if volume.is_scratch}
 
     async def _find_user(self, resource: ManagedObject, provider_id: str) -> Task | None:
         """Return the task that still needs an instance or a volume, or None."""

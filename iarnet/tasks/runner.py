@@ -26,11 +26,12 @@ from iarnet.errors import (
     ProviderUnavailable,
     StaleEpoch,
     StoreUnavailable,
+    VolumeUnavailable,
 )
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
 from iarnet.models.provider import ProviderState
-from iarnet.models.task import Task, TaskError, TaskOutcome
+from iarnet.models.task import AttemptStep, Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.providers.base import ImageAccess, ImageSource, LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import (
@@ -52,6 +53,8 @@ from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.job_containers import JobContainers, PrepareStart
 from iarnet.tasks.log_collector import TaskLogCollector
+from iarnet.tasks.own_volume import adopt_mounted_volume, drop_pending_volume, find_own_volume, needs_own_volume
+from iarnet.tasks.volume_keeper import OwnVolumeKeeper
 
 T = TypeVar("T")
 
@@ -74,6 +77,7 @@ class TaskRunner:
     """Runs the attempts that are assigned to this node's providers.
 
     `images` has the images that the node built. `prepare_start` applies an application's firewall rules for its jobs.
+    Without a `keeper`, no task gets a volume of its own.
     """
 
     store: Store
@@ -85,6 +89,7 @@ class TaskRunner:
     policy: TaskPolicy
     clock: Clock
     prepare_start: PrepareStart | None = None
+    keeper: OwnVolumeKeeper | None = None
 
     def __post_init__(self) -> None:
         self._jobs = JobContainers(self.store, self.secrets, self.prepare_start, self.clock)
@@ -101,8 +106,10 @@ class TaskRunner:
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._overdue_since: dict[str, float] = {}
 
-    async def run_attempt(self, task_id: str) -> Task:
-        """Run the task's active attempt to its end, if it has one, and return the task.
+    async def run_attempt(self, task_id: str, until: AttemptStep = "collect") -> Task:
+        """Run the task's active attempt, if it has one, up to and including a step, and return the task.
+
+        The attempt ends in an earlier step than `collect` if it cannot start, or leaves nothing to collect.
 
         Raises:
             NotFound: The task does not exist.
@@ -117,14 +124,16 @@ class TaskRunner:
             provider = None
             try:
                 provider = self._get_provider(attempt.provider_id)
-                task = await self._run(task, provider)
+                task = await self._run(task, provider, until)
             except IarnetError as error:
                 is_from_peer = provider and provider.info.node_id and not isinstance(error, StoreUnavailable)
                 if not (is_from_peer or isinstance(error, ProviderUnavailable)):
                     raise
                 task = await self._handle_outage(task_id, error)
-            self._overdue_since.pop(task_id, None)
-            self.janitor.schedule_cleanup(attempt.provider_id)
+            if not task.active_attempt:
+                self._overdue_since.pop(task_id, None)
+                self.janitor.schedule_cleanup(attempt.provider_id)
+                self.janitor.schedule_volume_cleanup(task)
             return task
 
     def _get_provider(self, provider_id: str) -> Provider:
@@ -133,13 +142,15 @@ class TaskRunner:
         except NotFound:
             raise ProviderUnavailable(f"Provider {provider_id} is not connected.", where=provider_id) from None
 
-    async def _run(self, task: Task, provider: Provider) -> Task:
+    async def _run(self, task: Task, provider: Provider, until: AttemptStep) -> Task:
         name = task.attempts[-1].instance
         try:
             await self._load_secrets(task)
             if task.state == "starting" and not task.attempts[-1].outcome:
                 task = await self._start(task, provider)
-            if task.state == "running":
+            if task.state == "running" and until == "prepare":
+                return task
+            if task.state == "running" and task.attempts[-1].exit_code is None:
                 task = await self._supervise(task, provider)
         except (ProviderUnavailable, StoreUnavailable):
             raise
@@ -164,6 +175,8 @@ class TaskRunner:
                 task, ("failed", lifecycle.adapt_error(task, self._describe_error(task, error)))
             )
         fault_injection.crash_if_fault_armed("task.decided")
+        if until != "collect" and lifecycle.awaits_outputs(task):
+            return task
         if lifecycle.awaits_outputs(task):
             task = await self._collect_outputs(task, provider)
         has_exited = task.attempts[-1].exit_code is not None
@@ -191,6 +204,23 @@ class TaskRunner:
                 await self.secrets.get(name)
 
     async def _start(self, task: Task, provider: Provider) -> Task:
+        attempt = task.attempts[-1]
+        is_prepared = attempt.deployed_at or attempt.volume or attempt.volume_note
+        if self.keeper and needs_own_volume(task) and not is_prepared:
+            with _report_defect(task):
+                task = await self._await_unless_stopped(task, self.keeper.prepare(task, provider))
+        try:
+            return await self._start_instance(task, provider)
+        except VolumeUnavailable as error:
+            if not (key := task.attempts[-1].volume) or key not in error.message or find_own_volume(task):
+                raise
+        # A cluster need not have any storage.
+        await self._remove(task, provider)
+        note = f"{provider.info.id} has no storage for a volume, so the files of this attempt are not kept."
+        task = await self.store.tasks.update(task.id, lambda current: drop_pending_volume(current, note))
+        return await self._start_instance(task, provider)
+
+    async def _start_instance(self, task: Task, provider: Provider) -> Task:
         size = self.policy.max_concurrent
         spec = lifecycle.build_task_instance(
             task, self.policy.owner, min(size, MAX_NETWORK_SIZE) if provider.info.node_id else size
@@ -205,7 +235,7 @@ class TaskRunner:
         ports, devices = instance.ports, instance.devices
         return await self.store.tasks.update(
             task.id,
-            lambda current: lifecycle.mark_running(current, now, ports, devices).update_attempt(
+            lambda current: lifecycle.mark_running(adopt_mounted_volume(current), now, ports, devices).update_attempt(
                 instance_id=instance.id
             ),
         )

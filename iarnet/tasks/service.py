@@ -130,7 +130,7 @@ class TaskService:
         return task
 
     async def remove(self, task_id: str) -> None:
-        """Delete a task, its log, files and retained instance. Raises `NotFound`, or `Conflict` until it ends."""
+        """Delete a task, its log, files, volume and instance. Raises `NotFound`, or `Conflict` until it ends."""
         task = await self.store.tasks.delete(task_id)
         if task.spec.uses_files:
             await self.store.task_files.delete_unused(self.clock())
@@ -203,6 +203,7 @@ class TaskService:
                 raise NotFound(f"Secret {name!r} not found.", where=where, hint=hint)
 
     async def _remove_instance(self, task: Task) -> None:
+        self.janitor.schedule_volume_cleanup(task)
         for attempt in (each for each in task.attempts if each.is_retained):
             with suppress(NotFound, ProviderUnavailable):  # removed when the provider is reconciled
                 await self.providers.get(attempt.provider_id).remove(attempt.instance, TASK_EPOCH)

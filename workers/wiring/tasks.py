@@ -10,6 +10,7 @@ from iarnet.tasks.jobs.service import JobService
 from iarnet.tasks.pool_scaler import PoolScaler
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
+from iarnet.tasks.volume_keeper import OwnVolumeKeeper
 from workers.adapters.jobs import create_job_controller
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Wiring
@@ -28,6 +29,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         service.policy,
         node.clock,
         node.firewall.prepare_start,
+        keeper=OwnVolumeKeeper(store=node.store),
     )
     tasks, jobs = TaskActivities(service, runner), JobService(service, node.control.standby.require_majority)
     forwarder = ClaimPortForwarder(
@@ -39,7 +41,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     scaler = PoolScaler(node.store, dispatcher, partial(ensure_machine_workflow, node.client), node.clock)
     return Wiring(
         shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
-        watches=[tasks.run_task_attempt],
+        watches=[tasks.prepare_task_attempt, tasks.run_task_attempt, tasks.collect_task_attempt],
         controllers={
             "recovered": [
                 *dispatcher.controllers,

@@ -1963,6 +1963,12 @@ class OverridesPatch(TypedDict):
 
 
 @final
+class OwnVolumeLocation(TypedDict):
+    provider_id: str
+    key: str
+
+
+@final
 class ParsedEnvFile(TypedDict):
     env: dict[str, str]
 
@@ -4961,6 +4967,14 @@ class NodeScheduleView(TypedDict):
 
 
 @final
+class OwnVolume(TypedDict):
+    current: NotRequired[OwnVolumeLocation | None]
+    pending: NotRequired[OwnVolumeLocation | None]
+    abandoned: NotRequired[list[OwnVolumeLocation]]
+    generation: NotRequired[int]
+
+
+@final
 class OwnerUsageRecord(TypedDict):
     project: NotRequired[str | None]
     kind: NotRequired[Literal['application', 'task', 'claim', 'allocation'] | None]
@@ -5545,6 +5559,8 @@ class TaskAttempt(TypedDict):
     preemption: NotRequired[Preemption | None]
     failed_member: NotRequired[str | None]
     gang_providers: NotRequired[list[str]]
+    volume: NotRequired[str]
+    volume_note: NotRequired[str]
 
 
 @final
@@ -6166,6 +6182,7 @@ class Task(TypedDict):
     terms: NotRequired[AllocationTerms | None]
     dependencies: NotRequired[list[str]]
     inputs: NotRequired[list[ResolvedInput]]
+    own_volume: NotRequired[OwnVolume | None]
     index: NotRequired[int]
     array_id: NotRequired[str]
     gang: NotRequired[list[str]]

@@ -21,6 +21,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.volume_helper import HELPER_COMPONENT, HELPER_IMAGE, VolumeHelper
+from iarnet.models.workload import TASK_EPOCH, is_task_app
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.unconfirmed_volumes import build_unconfirmed_volume_error, select_unconfirmed_volumes
 from iarnet.providers.base import AdmissionControl, ImageSource, Provider, Providers
@@ -183,6 +184,8 @@ class VolumeHelpers:
 
     async def _read_epoch(self, name: str) -> tuple[int, bool]:
         """Return the newest epoch of an application, even a deleted one, and whether a change is running."""
+        if is_task_app(name):  # a task may start at any time, and only their janitor releases a provider
+            return TASK_EPOCH, True
         try:
             app = await self._store.apps.get(name)
         except NotFound:

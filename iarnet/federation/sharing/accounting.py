@@ -25,6 +25,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import RESERVATION_S, PeerLease, Scope, SharingPolicy
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.scheduling.memory_headroom import share_memory_headroom
 from iarnet.scheduling.placement.capacity import allocatable_resources, enforced_resources, free_resources
@@ -327,7 +328,8 @@ class PeerAccounting:
                 entry = entry.model_copy(update={"parent": parent})
                 self.require_peer_limits(lease, entry, others)
                 if is_task_app(lease.app):
-                    if not parent:
+                    # Like that of an application, a helper does not wait: it saves the files of preempted work.
+                    if not (parent or is_volume_helper(entry.instance)):
                         await self.require_turn(lease, entry.priority)
                     await self._require_task_limit(lease, others)
             if entry.memory_headroom_bytes:

@@ -29,6 +29,7 @@ from iarnet.models.cloud import (
     schedule_retry,
 )
 from iarnet.models.cost import Period, UsageFilter, to_milliseconds
+from iarnet.models.own_volume import HOME_VOLUME, parse_own_volume_key
 from iarnet.models.pool import Pool
 from iarnet.models.provider import MACHINE_POOL_LABEL, ProviderRegistration, ProviderState
 from iarnet.models.resources import ProviderLimits, Resources
@@ -282,7 +283,8 @@ class _MachineStep:
 
     async def _list_volumes(self) -> list[str]:
         records = (each for each in await self._store.volumes.list() if each.provider_id == self._name)
-        return [f"{each.app}/{each.key}" for each in records if not is_task_app(each.app)]
+        lasting = (r for r in records if not is_task_app(r.app) or parse_own_volume_key(r.key) == HOME_VOLUME)
+        return [f"{each.app}/{each.key}" for each in lasting]
 
     async def _was_used(self, since: datetime, now: datetime) -> bool:
         """Return whether work has come and gone between two checks."""

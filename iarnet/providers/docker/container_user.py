@@ -32,6 +32,12 @@ def resolve_user(files: ContainerArchive, user: str) -> FileOwner:
     return FileOwner(uid, _parse_id(entry[2] if entry else group))
 
 
+def read_home(files: ContainerArchive, user: str) -> str:
+    """Return the home directory of `USER[:GROUP]` in the container's `/etc/passwd`, or ""."""
+    account = _find_entry(files, "/etc/passwd", user.partition(":")[0]) or []
+    return account[5] if len(account) > 5 else ""
+
+
 def _find_entry(files: ContainerArchive, path: str, key: str) -> list[str] | None:
     """Return the fields of the first line with the name or ID `key`."""
     text = (files.read_file(files.resolve(path) or path, _MAX_DATABASE_BYTES) or b"").decode(errors="replace")

@@ -655,11 +655,12 @@ class DockerProvider:
             # A task is never an endpoint, and many that have exited may wait for their removal.
             if spec.container.network == "app" and not is_task_app(spec.app):
                 candidates = await self._networks.list_instance_addresses(spec.app)
-        mounts, notes = await self._volumes.ensure(spec, image or {})
+        placed = await self._volumes.place_home(spec, image or {})
+        mounts, notes = await self._volumes.ensure(placed, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
             name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)
-            for name, value in (await self._resolve_env(spec)).items()
+            for name, value in (await self._resolve_env(placed)).items()
         } | (task_files.DIRECTORY_VARIABLES if spec.task_files else {})
         body = container_config(
             spec,

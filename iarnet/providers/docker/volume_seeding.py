@@ -26,7 +26,7 @@ from iarnet.providers.docker.container_archive import (
     create_file_entry,
 )
 from iarnet.providers.docker.container_spec import APP_LABEL, INTERNAL_DIRECTORY, OWNER_LABEL
-from iarnet.providers.docker.container_user import FileOwner, resolve_user
+from iarnet.providers.docker.container_user import FileOwner, read_home, resolve_user
 from iarnet.providers.docker.file_merge import (
     ABSENT,
     DIRECTORY,
@@ -70,6 +70,11 @@ def seed_volume(client: docker.APIClient, spec: InstanceSpec, volume: Volume, na
     return _VolumeSeeder(client, spec, volume, name, user).seed()
 
 
+def find_user_home(client: docker.APIClient, spec: InstanceSpec, name: str, user: str) -> str:
+    """Return the home directory of `user` in the instance's image, or "". `name` is the volume to mount there."""
+    return _VolumeSeeder(client, spec, spec.volumes[0], name, user).find_home()
+
+
 def remove_volume(client: docker.APIClient, name: str) -> None:
     """Remove a volume if it exists, with its manifest and any helper container that a crash left behind."""
     for role in ("files", "command"):
@@ -107,6 +112,11 @@ class _VolumeSeeder:
             if files.resolve(self._volume.path) is None and files.is_empty(_VOLUME):
                 self._claim(files)
             return SeedResult()
+
+    def find_home(self) -> str:
+        """Read the user's home directory from the image."""
+        with self._create_helper(["true"], "files", []) as id:
+            return read_home(ContainerArchive(self._client, id), self._user)
 
     def _claim(self, files: ContainerArchive, delivered: Sequence[str] = ()) -> FileOwner:
         """Give a volume that belongs to root, and the paths `delivered` to it, to the user. Return its owner.

@@ -13,11 +13,18 @@ from iarnet.errors import Conflict, SpecMismatch, VolumeUnavailable
 from iarnet.models.component import SharedMount
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import build_volume_key
+from iarnet.providers.claim_home import find_home, has_home_volume, mount_home, read_image_home
 from iarnet.providers.container_inputs import VolumeMount, list_volume_mounts
 from iarnet.providers.docker.container_spec import list_image_volume_paths, volume_labels
 from iarnet.providers.docker.container_user import is_root
 from iarnet.providers.docker.names import DockerNames
-from iarnet.providers.docker.volume_seeding import SeedResult, remove_manifest, remove_volume, seed_volume
+from iarnet.providers.docker.volume_seeding import (
+    SeedResult,
+    find_user_home,
+    remove_manifest,
+    remove_volume,
+    seed_volume,
+)
 from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 
@@ -71,6 +78,18 @@ class DockerVolumes:
             elif not (volume and volume.seed == "file"):
                 mounts.append(mount)
         return mounts, tuple(dict.fromkeys(notes))
+
+    async def place_home(self, spec: InstanceSpec, image: dict[str, Any]) -> InstanceSpec:
+        """Return the spec with the home volume of a claim at the home directory of its user."""
+        if not has_home_volume(spec):
+            return spec
+        config = image.get("Config") or {}
+        user = spec.user or config.get("User") or ""
+        if not (home := find_home(spec, read_image_home(config), user)) and image:
+            name = self._names.volume(spec.app, spec.component, "home")
+            resolved = spec.model_copy(update={"image": image["Id"]})
+            home = await self._slow_engine.call(partial(find_user_home, spec=resolved, name=name, user=user))
+        return mount_home(spec, home)
 
     async def find_names(self, spec: InstanceSpec, mounts: Sequence[VolumeMount]) -> dict[tuple[str, str], str]:
         """Return the engine's names of `mounts` and of the bound resources' volumes, by application and key."""

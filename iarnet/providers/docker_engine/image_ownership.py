@@ -5,6 +5,7 @@ from typing import Any
 
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.registry import ImageDescription, list_volume_paths, parse_image_reference
+from iarnet.providers.claim_home import read_image_home
 
 APP_LABEL = "iarnet.app"
 
@@ -44,6 +45,7 @@ def describe_engine_image(reference: str, image: Mapping[str, Any] | None) -> Im
         labels=config.get("Labels") or {},
         is_pulled=parse_image_reference(reference).name in origins,
         user=config.get("User") or "",
+        home=read_image_home(config),
     )
 
 

@@ -50,6 +50,7 @@ class PodImage:
         docker_config: The `.dockerconfigjson` of the pull secret, or "" if there is no pull-only credential.
         credential_project: The project whose credential that is.
         user: The image's `USER`, or None if neither an engine nor a registry told it.
+        home: The image's variable `HOME`, or "".
     """
 
     reference: str
@@ -58,6 +59,7 @@ class PodImage:
     docker_config: str = field(default="", repr=False)
     credential_project: str = DEFAULT_PROJECT
     user: str | None = None
+    home: str = ""
 
 
 @dataclass(frozen=True)
@@ -133,6 +135,7 @@ class ClusterImages:
             format_docker_config(credential) if credential else "",
             holder,
             user=location.description.user if location.description else None,
+            home=location.description.home if location.description else "",
         )
 
     async def list_volume_paths(self, image: str, architecture: str) -> list[str] | None:

@@ -8,6 +8,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.volume_helper import HELPER_COMPONENT
 from iarnet.models.workload import is_task_app
 from iarnet.providers.base import SecretReader
+from iarnet.providers.claim_home import find_home, has_home_volume, mount_home
 from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.admission import NamespacePolicy, adapt_pod, read_policy
@@ -51,8 +52,9 @@ async def create_workload(
     # First, because a terminating namespace has lost its Services, and their absence alone would be retried.
     await ensure_namespace(cluster, spec.app)
     fault_injection.crash_if_fault_armed("kubernetes.namespace.created")
-    # A task keeps no data, so the container runtime provides the volumes that its image declares.
-    mounts = [] if is_task_app(spec.app) else await list_claim_mounts(cluster, spec, image.volume_paths)
+    # The container runtime provides the volumes that the image of a task declares.
+    image_paths = () if is_task_app(spec.app) else image.volume_paths
+    mounts = await list_claim_mounts(cluster, _place_home(spec, image), image_paths)
     data = await _resolve_data(cluster, spec, image, secrets)
     policy = await read_policy(cluster, spec)
     admitted = await _select_user(cluster, spec, image, mounts, policy)
@@ -145,6 +147,11 @@ async def _select_user(
     return restrict_spec(spec, image.user, policy.namespace)
 
 
+def _place_home(spec: InstanceSpec, image: PodImage) -> InstanceSpec:
+    user = spec.user or image.user or ""
+    return mount_home(spec, find_home(spec, image.home, user)) if has_home_volume(spec) else spec
+
+
 async def _write_secret(cluster: Cluster, manifest: Object) -> None:
     try:
         await cluster.apply_owned(manifest)
@@ -162,7 +169,7 @@ async def _resolve_data(cluster: Cluster, spec: InstanceSpec, image: PodImage, s
         for service in await _list_services(cluster, spec.app)
         if (index := service["metadata"]["labels"].get(ADDRESS_INDEX_LABEL, "")).isdecimal()
     }
-    data = await resolve_pod_data(spec, secrets, cluster.names.controller(spec.name), addresses)
+    data = await resolve_pod_data(_place_home(spec, image), secrets, cluster.names.controller(spec.name), addresses)
     if image.docker_config:
         data.add_pull_credentials(image.docker_config)
     return data

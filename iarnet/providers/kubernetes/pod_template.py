@@ -176,7 +176,7 @@ def build_resources(spec: InstanceSpec, options: KubernetesOptions) -> Object:
     fixed = {"memory": resources.memory_bytes, options.gpu_resource: math.ceil(resources.gpu_millis / 1000)}
     fixed |= {options.device_resources[kind]: count for kind, count in spec.device_needs.counts.items()}
     # The storage of a component is the size of its claims.
-    fixed["ephemeral-storage"] = resources.storage_bytes if is_task_app(spec.app) else 0
+    fixed["ephemeral-storage"] = resources.storage_bytes if is_task_app(spec.app) and spec.kind == "job" else 0
     both = {name: str(amount) for name, amount in fixed.items() if amount}
     burst = {"memory": str(spec.memory_limit_bytes)} if spec.memory_headroom_bytes else {}
     # As on Docker, the request is the share under contention, and an instance may burst to a full core.

@@ -31,6 +31,7 @@ from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.workload import is_task_instance
 from iarnet.providers.base import ByteStream, ExecSession, ImageSource, SecretReader
+from iarnet.providers.claim_home import has_home_volume
 from iarnet.providers.kubernetes import kinds, launcher
 from iarnet.providers.kubernetes.admission import read_policy
 from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, get_architecture
@@ -174,7 +175,11 @@ class KubernetesProvider(NativeServicesMixin):
         self._validate_spec(spec)
         view = await watch_workloads(self.cluster)
         if is_task_instance(spec.app, spec.name) or spec.task_files:
-            return await self._deploy_task(view, spec)
+            try:
+                return await self._deploy_task(view, spec, copy_files=has_home_volume(spec))
+            except ShellMissing:
+                await self._discard(view, spec)
+                return await self._deploy_task(view, spec, copy_files=False)
         try:
             return await self._deploy(view, spec, copy_files=True)
         except ShellMissing:
@@ -405,14 +410,14 @@ class KubernetesProvider(NativeServicesMixin):
         conflicts = describe_conflicts(spec.component, started.pod) if is_new and started.pod else ()
         return started.instance.model_copy(update={"notes": (*notes, *conflicts)})
 
-    async def _deploy_task(self, view: WorkloadView, spec: InstanceSpec) -> Instance:
+    async def _deploy_task(self, view: WorkloadView, spec: InstanceSpec, *, copy_files: bool) -> Instance:
         """Start a task's Job unless it has ever been started. Only `InsufficientCapacity` removes it again."""
         try:
             async with self._lock(spec.name):
                 self._admit_epoch(view, spec.app, spec.epoch)
-                await self._launch(view, spec, view.get(spec.name), copy_files=False)
+                await self._launch(view, spec, view.get(spec.name), copy_files=copy_files)
             is_enough = has_input_container_started if spec.task_files else attrgetter("is_scheduled")
-            started = await wait_for_start(view, spec.name, is_enough=is_enough)
+            started = await wait_for_start(view, spec.name, is_enough=lambda each: not copy_files and is_enough(each))
         except InsufficientCapacity as error:
             # This error queues the task again, but the cluster may find room for it until its Job is gone.
             async with self._lock(spec.name):

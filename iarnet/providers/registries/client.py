@@ -30,6 +30,7 @@ from iarnet.models.registry import (
     list_volume_paths,
     parse_image_reference,
 )
+from iarnet.providers.claim_home import read_image_home
 from iarnet.providers.registries.credentials import RegistryCredentials, encode_basic_auth
 from iarnet.runtime.pinned_requests import stream_pinned
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist, resolve_host_addresses
@@ -346,7 +347,15 @@ async def _describe_image(session: _Session, reference: ImageReference, architec
     config = document.get("config") or {}
     labels = dict(config.get("Labels") or {})
     user = str(config.get("User") or "")
-    return ImageDescription(id, str(document["architecture"]), list_volume_paths(config), labels, digest, user=user)
+    return ImageDescription(
+        id,
+        str(document["architecture"]),
+        list_volume_paths(config),
+        labels,
+        digest,
+        user=user,
+        home=read_image_home(config),
+    )
 
 
 def _select_platform(entries: list[Any], architecture: str) -> Any:

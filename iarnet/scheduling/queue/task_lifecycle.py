@@ -4,11 +4,19 @@ import re
 from datetime import datetime, timedelta
 
 from iarnet.models.allocation import build_allocation_name
-from iarnet.models.component import EnvVar
+from iarnet.models.component import EnvVar, Volume
 from iarnet.models.container import ContainerOptions
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
+from iarnet.models.own_volume import (
+    CHECKPOINT_DIR,
+    CHECKPOINT_DIR_VARIABLE,
+    CHECKPOINT_VOLUME,
+    FALLBACK_HOME,
+    HOME_VOLUME,
+    TEMPORARY_CHECKPOINT_DIR,
+)
 from iarnet.models.preemption import Preemption
 from iarnet.models.quantity import format_size
 from iarnet.models.task import (
@@ -238,6 +246,7 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         "IARNET_TASK_INDEX": str(task.index),
         "IARNET_TASK_COUNT": str(spec.count),
         **_build_gang_variables(task),
+        **_build_checkpoint_variable(task),
     } | spec.env
     return InstanceSpec(
         name=attempt.instance,
@@ -259,6 +268,7 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         resources=spec.resources.to_resources(),
         device_needs=spec.devices,
         devices=attempt.devices,
+        volumes=_build_own_volumes(task),
         vm=spec.vm,
         ports=tuple(PortBinding(**dict(port)) for port in spec.ports),
         user=spec.user,
@@ -280,6 +290,18 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
 def list_task_secrets(task: Task) -> dict[str, str]:
     """Return the stored name of each of a task's secrets, by variable."""
     return {variable: qualify_secret_name(task.project, name) for variable, name in task.spec.secrets.items()}
+
+
+def _build_checkpoint_variable(task: Task) -> dict[str, str]:
+    if task.claim or task.spec.type != "container":
+        return {}
+    return {CHECKPOINT_DIR_VARIABLE: CHECKPOINT_DIR if task.attempts[-1].volume else TEMPORARY_CHECKPOINT_DIR}
+
+
+def _build_own_volumes(task: Task) -> tuple[Volume, ...]:
+    """Return the own volume that the last attempt mounts, if any. A provider moves a home to that of the user."""
+    name, path = (HOME_VOLUME, FALLBACK_HOME) if task.claim else (CHECKPOINT_VOLUME, CHECKPOINT_DIR)
+    return (Volume(name=name, path=path, key=key),) if (key := task.attempts[-1].volume) else ()
 
 
 def _build_gang_variables(task: Task) -> dict[str, str]:

@@ -81,7 +81,7 @@ def test_tasks_end_in_a_clear_state_and_are_held_to_their_limits(site: Site) -> 
     disks = [site.submit(f"{fill}; {rest}", resources=_DISK) for rest in ("sleep 1000", _WAIT)]
     quota = "cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us 2>/dev/null || cut -d' ' -f1 /sys/fs/cgroup/cpu.max"
     short = site.submit(f'echo "$KEY ${{#KEY}}"; {quota}', secrets={"KEY": "task-key"})
-    failing = site.submit("echo $IARNET_TASK_ATTEMPT; exit 3", retries=1)
+    failing = site.submit("cd $IARNET_CHECKPOINT_DIR; echo >> runs; wc -l < runs; exit 3", retries=1)
     memory = site.submit("exec dd if=/dev/zero of=/dev/null bs=100M count=1")
     slow = site.submit("trap '' TERM; echo ready; sleep 1000", timeout_s=1, stop_grace_period_s=1)
     no_image = site.submit("true", image=f"{site.cluster.registry}/missing:1")
@@ -91,6 +91,7 @@ def test_tasks_end_in_a_clear_state_and_are_held_to_their_limits(site: Site) -> 
     assert read_output(site.node, short) == ["*** 13", "10000"]
     assert site.wait_for_result(failing) == ("failed", 3, "InstanceExited")
     assert (read_output(site.node, failing), site.count_created_pods(failing)) == (["1", "2"], 2)
+    site.node.api("DELETE", f"/api/v1/tasks/{failing}").raise_for_status()
     assert site.wait_for_result(memory) == ("failed", 137, "OutOfMemory")
     assert site.wait_for_result(slow) == ("timed_out", 137, "TimedOut")
     assert site.wait_for_result(no_image) == ("failed", None, "ImageUnavailable")

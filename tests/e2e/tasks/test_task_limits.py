@@ -46,7 +46,8 @@ def finish(node: NodeProcess, engine: docker.APIClient, id: str) -> Any:
     assert task["state"] == "succeeded" or task["error"]["hint"] or task["error"]["code"] == "Cancelled"
     labels = {"label": [f"iarnet.owner={node.owner}", f"iarnet.component={id}"]}
     assert engine.containers(all=True, filters=labels) == []
-    until(lambda: not engine.volumes(filters=labels)["Volumes"], "its volumes are removed")
+    kept = 1 if task["own_volume"] else 0
+    until(lambda: len(engine.volumes(filters=labels)["Volumes"] or ()) == kept, "its other volumes are removed")
     path = "/api/v1/providers/local-docker"
     until(lambda: not any(node.api("GET", path).json()["reserved"].values()), "its capacity is released")
     return task

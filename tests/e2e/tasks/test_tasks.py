@@ -36,6 +36,25 @@ def test_task_reports_its_output_and_exit_code_for_each_attempt(node: NodeProces
     assert read_output(node, id) == ["1 hi ***", "*** 13", "2 hi ***", "*** 13"]
 
 
+def test_retry_finds_the_checkpoint_of_its_predecessor(node: NodeProcess) -> None:
+    script = "cd $IARNET_CHECKPOINT_DIR && echo >> runs && wc -l < runs && [ $IARNET_TASK_ATTEMPT = 2 ]"
+    retried, single = submit(node, describe_script(script, retries=1, user="1000"), describe_script(script))
+    assert [wait_for_end(node, id)["state"] for id in (retried, single)] == ["succeeded", "failed"]
+    assert [read_output(node, id) for id in (retried, single)] == [["1", "2"], ["1"]]
+    assert get_task(node, single)["own_volume"] is None
+
+
+@pytest.mark.parametrize(("user", "home"), [(None, "/root"), ("nobody", "/home"), ("4242", "/home/user")])
+def test_claim_keeps_the_home_directory_of_its_user(node: NodeProcess, user: str | None, home: str) -> None:
+    script = "cd && echo >> runs && echo $PWD $(wc -l < runs) && [ $IARNET_TASK_ATTEMPT = 2 ] && exec sleep 1000"
+    spec = {"container": describe_script(script, user=user, stop_grace_period_s=0)}
+    id = node.api("POST", "/api/v1/claims", {"spec": spec}).raise_for_status().json()["id"]
+    try:
+        wait_for_output(node, id, f"{home} 2", 60)
+    finally:
+        node.api("DELETE", f"/api/v1/claims/{id}").raise_for_status()
+
+
 def test_queue_serves_priority_then_age_and_says_why_tasks_wait(node: NodeProcess) -> None:
     whole = {"memory_bytes": 100 * MIB}
     (holder,) = submit(node, describe_script(_WAIT, resources=whole, preemptible=False))

@@ -16177,6 +16177,43 @@ export interface components {
             };
         };
         /**
+         * OwnVolume
+         * @description Where the files of a task or a claim are. No key is used twice, so a stale volume is never mounted.
+         *
+         *     Attributes:
+         *         current: The volume that has the files. Null until an attempt has started with one.
+         *         pending: A new volume that is being filled, or whose attempt has not started yet.
+         *         abandoned: Earlier volumes that could not be read when the work moved. They are kept as long as `current`.
+         *         generation: The number of keys that have been used.
+         */
+        OwnVolume: {
+            current: components["schemas"]["OwnVolumeLocation"] | null;
+            pending: components["schemas"]["OwnVolumeLocation"] | null;
+            /**
+             * Abandoned
+             * @default []
+             */
+            abandoned: components["schemas"]["OwnVolumeLocation"][];
+            /**
+             * Generation
+             * @default 0
+             */
+            generation: number;
+        };
+        /**
+         * OwnVolumeLocation
+         * @description A volume of the application `iarnet-tasks` on a provider.
+         */
+        OwnVolumeLocation: {
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * Key
+             * @example 3f9a1c07be52/checkpoint-1
+             */
+            key: string;
+        };
+        /**
          * OwnerUsageRecord
          * @description An owner's record of one instance at constant hourly prices, clipped to the period.
          *
@@ -21889,6 +21926,7 @@ export interface components {
          *         terms: Set for the kind `allocation`.
          *         dependencies: The IDs of the tasks that must succeed first.
          *         inputs: The stored files that `spec.inputs` stands for.
+         *         own_volume: Where its checkpoint directory is, or the home directory of a claim.
          *         index: Its position in an array, from 0.
          *         array_id: The ID of the first element of its array; empty if it is not part of one.
          *         gang: The IDs of all members of its gang, by rank; empty if it has none.
@@ -21929,6 +21967,7 @@ export interface components {
              * @default []
              */
             inputs: components["schemas"]["ResolvedInput"][];
+            own_volume: components["schemas"]["OwnVolume"] | null;
             /**
              * Index
              * @default 0
@@ -21995,6 +22034,7 @@ export interface components {
          *     `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
          *     `preemption` and `failed_member`, the ID of another member of its gang,
          *     say why it has to stop early. `gang_providers` has the provider of each member, by rank.
+         *     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
          */
         TaskAttempt: {
             /** Number */
@@ -22055,6 +22095,16 @@ export interface components {
              * @default []
              */
             gang_providers: string[];
+            /**
+             * Volume
+             * @default
+             */
+            volume: string;
+            /**
+             * Volume Note
+             * @default
+             */
+            volume_note: string;
         };
         /**
          * TaskError

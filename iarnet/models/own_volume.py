@@ -1,0 +1,56 @@
+"""The own volume of a task or a claim: the checkpoint directory of the one, and the home directory of the other."""
+
+import re
+
+from pydantic import Field
+
+from iarnet.models.base import Value
+
+CHECKPOINT_DIR_VARIABLE = "IARNET_CHECKPOINT_DIR"
+CHECKPOINT_DIR = "/iarnet/checkpoint"
+TEMPORARY_CHECKPOINT_DIR = "/tmp"
+"""The checkpoint directory of a container that has no own volume."""
+
+CHECKPOINT_VOLUME, HOME_VOLUME = "checkpoint", "home"
+FALLBACK_HOME = "/home/user"
+"""The home directory of a claim whose image and user have none."""
+
+_KEY = re.compile(rf"[a-z0-9]+/({CHECKPOINT_VOLUME}|{HOME_VOLUME})-[0-9]+")
+
+
+class OwnVolumeLocation(Value):
+    """A volume of the application `iarnet-tasks` on a provider."""
+
+    provider_id: str
+    key: str = Field(examples=["3f9a1c07be52/checkpoint-1"])
+
+
+class OwnVolume(Value):
+    """Where the files of a task or a claim are. No key is used twice, so a stale volume is never mounted.
+
+    Attributes:
+        current: The volume that has the files. Null until an attempt has started with one.
+        pending: A new volume that is being filled, or whose attempt has not started yet.
+        abandoned: Earlier volumes that could not be read when the work moved. They are kept as long as `current`.
+        generation: The number of keys that have been used.
+    """
+
+    current: OwnVolumeLocation | None = None
+    pending: OwnVolumeLocation | None = None
+    abandoned: tuple[OwnVolumeLocation, ...] = ()
+    generation: int = 0
+
+    @property
+    def locations(self) -> tuple[OwnVolumeLocation, ...]:
+        """All volumes that may exist and must be kept."""
+        return tuple(filter(None, (self.current, self.pending, *self.abandoned)))
+
+    def promote(self, *, keeps_previous: bool) -> "OwnVolume":
+        """Return the state with `pending` as the current volume. The previous one is abandoned, or given up."""
+        abandoned = (*self.abandoned, self.current) if self.current and keeps_previous else self.abandoned
+        return self.model_copy(update={"current": self.pending, "pending": None, "abandoned": abandoned})
+
+
+def parse_own_volume_key(key: str) -> str | None:
+    """Return `CHECKPOINT_VOLUME` or `HOME_VOLUME` for the key of an own volume, and None for any other."""
+    return match[1] if (match := _KEY.fullmatch(key)) else None
