@@ -160,7 +160,9 @@ async def test_crashed_member_is_dead_everywhere_and_returns_with_an_earlier_clo
     # It has no seed, so the others must find it.
     again = await cluster.start(c.credentials, address=c.address, clock=lambda: now() - timedelta(hours=1))
     await until(lambda: a.sees(c) and b.sees(c) and again.sees(a) and again.sees(b))
-    assert not any(peer.problem for peer in a.history + again.history)
+    # Both notice the difference at their first probe. Neither takes the other for a clone.
+    await until(lambda: "behind" in a.problem_of(c) and "ahead of" in again.problem_of(a))
+    assert all(peer.problem.startswith("Its clock is") for peer in a.history + again.history if peer.problem)
 
 
 async def test_member_leaves_and_rejoins(cluster: Cluster) -> None:
