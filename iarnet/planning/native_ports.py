@@ -14,15 +14,14 @@ from iarnet.models.traffic import Route, ServedPort
 from iarnet.planning.desired_state import port_ledger_key, published_ports
 
 
-def reject_proxy_features(provider_id: str, components: Iterable[Component], routes: Sequence[Route]) -> None:
-    """Raise `ProviderRefused` for the first feature that needs a proxy, on a cluster that cannot run gateway pods."""
-    features = [(f"The route {route.id}", route.id) for route in routes]
-    for component in components:
-        keys = [key for key in ("limits", "ejection", "session_affinity") if getattr(component, key)]
-        features += [(f"The setting {component.name}.{key}", f"{component.name}.{key}") for key in keys]
-    for feature, where in features:
-        message = f"{feature} needs a proxy, and {provider_id} cannot run a gateway pod."
-        raise ProviderRefused(message, where=where, hint=GATEWAY_POD_HINT)
+def reject_routes(provider_id: str, routes: Sequence[Route]) -> None:
+    """Raise `ProviderRefused` if there is a route, on a cluster that cannot run gateway pods.
+
+    Placement keeps a component with a route from moving to such a cluster, but lets one stay there.
+    """
+    for route in routes:
+        message = f"The route {route.id} needs a proxy, and {provider_id} cannot run a gateway pod."
+        raise ProviderRefused(message, where=route.id, hint=GATEWAY_POD_HINT)
 
 
 def adapt_published_ports(

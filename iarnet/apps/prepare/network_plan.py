@@ -50,7 +50,7 @@ from iarnet.planning.native_ports import (
     assign_native_ports,
     check_native_names,
     describe_port_changes,
-    reject_proxy_features,
+    reject_routes,
 )
 from iarnet.planning.network_size import assign_network_sizes
 from iarnet.planning.publish_policy import data_exposure_warnings
@@ -538,7 +538,7 @@ class NativeNetworking:
         port_range = request.get_capabilities(provider_id).host_port_range
         requested = _list_placed_or_forwarded(request, provider_id)
         if provider_id in snapshot.active and not request.get_capabilities(provider_id).has_proxy:
-            reject_proxy_features(provider_id, requested, snapshot.routes)
+            reject_routes(provider_id, snapshot.routes)
         adapted = [adapt_published_ports(c, provider_id, port_range, f"{request.owner}/{app}") for c in requested]
         if not port_range:
             chosen = assign_load_balancer_ports(adapted)
