@@ -14,6 +14,7 @@ from iarnet.monitoring import provider_monitor
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.providers.kubernetes import gateway as kubernetes_gateway
 from iarnet.providers.kubernetes.cache import WatchTiming
+from iarnet.providers.kubernetes.permissions import list_rules
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_harness import kubernetes_harness
 from tests.support.providers.provider_harness import PORT, PlainSecrets, eventually, instance_spec
@@ -44,15 +45,20 @@ async def test_monitored_provider_only_renews_its_watches(
     monkeypatch.setattr(kubernetes_gateway, "_RECHECK_INTERVAL_S", 0.2)
     store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
     async with kubernetes_harness(kube, storage_class="") as harness:
-        provider = harness.provider
-        harness.cluster.cache.timing = WatchTiming(renewal_s=1)
+        # The cluster has no Metrics API, and the documented permissions do not include the kubelets.
+        rules = [
+            {"apiGroups": [rule.group], "resources": [rule.resource], "verbs": list(rule.verbs)}
+            for rule in list_rules(harness.options)
+        ]
+        provider = harness.connect_as(kube.create_service_account("default", cluster_rules=rules).kubeconfig)
+        provider.cluster.cache.timing = WatchTiming(renewal_s=1)
         spec = instance_spec(harness, health=HealthCheck(type="tcp", port=PORT, interval_s=1))
         await store.apps.create(spec.app, GitSource(url="https://example.org/shop.git"))
         await store.instances.record_intent(spec, provider.info.id)
         await provider.deploy(spec)
         instance = await provider.wait_ready(spec, "healthy")
         await store.instances.record(instance)
-        gateway = kubernetes_gateway.KubernetesGateway(harness.cluster, store, PlainSecrets())
+        gateway = kubernetes_gateway.KubernetesGateway(provider.cluster, store, PlainSecrets())
         pending = {"address": PENDING_ADDRESS, "subnet": PENDING_ADDRESS, "is_native": True}
         service = Service(app=spec.app, component=spec.component, port=PORT, provider_id=provider.info.id, **pending)
         await gateway.serve(spec.app, provider.info.id, [service])
@@ -68,10 +74,10 @@ async def test_monitored_provider_only_renews_its_watches(
 
         try:
             await eventually(has_renewed_often, "four renewals of one watch")
-            assert [url for url in urls if "watch=true" not in url and "/stats/summary" not in url] == []
+            assert [url for url in urls if "watch=true" not in url] == []
             assert not any(task.done() for task in tasks)
             [state] = await store.providers.list_states()
-            assert state.status == "active"
+            assert (state.status, state.managed_usage) == ("active", spec.resources)
         finally:
             await monitor.aclose()
             for task in tasks:

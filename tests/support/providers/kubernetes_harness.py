@@ -56,6 +56,10 @@ class KubernetesHarness:
         """Return the provider as a new process would see it, with some options changed."""
         return self._connect(TrustedKubeconfig(self.kube.kubeconfig).load_configuration, options)
 
+    def connect_as(self, kubeconfig: Path) -> KubernetesProvider:
+        """Return the provider with the credentials of another account."""
+        return self._connect(TrustedKubeconfig(kubeconfig).load_configuration, {})
+
     def unreachable(self) -> KubernetesProvider:
         async def load_configuration() -> Any:
             configuration = await TrustedKubeconfig(self.kube.kubeconfig).load_configuration()
