@@ -26,6 +26,7 @@ QUANTITIES: dict[str, tuple[tuple[str, ...], Callable[[str], float]]] = {
     "gpu": (("resources", "gpu_millis"), parse_milli_units),
     "bandwidth": (("resources", "bandwidth_bps"), parse_bandwidth),
     "gpu_memory": (("devices", "gpu_memory_bytes"), parse_size_with_unit),
+    "shm_size": (("shm_bytes",), parse_size_with_unit),
     "timeout": (("timeout_s",), parse_duration),
     "stop_grace_period": (("stop_grace_period_s",), parse_duration),
 }

@@ -1,6 +1,7 @@
 """Prints the output and the progress of tasks."""
 
 import json
+import shutil
 import sys
 from collections.abc import Sequence
 
@@ -10,6 +11,8 @@ from iarnet.cli.task_client import TaskEvent
 from iarnet.models.listen_address import ALL_INTERFACES
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task
+
+_ERASE_PREVIOUS_LINE = "\x1b[F\x1b[K"
 
 
 class TaskPrinter:
@@ -26,6 +29,7 @@ class TaskPrinter:
         self._offsets = dict.fromkeys(self.tasks, after)
         self._reported_attempts: set[tuple[str, int]] = set()
         self._message = ""
+        self._progress_of: str | None = None
 
     def print_event(self, event: TaskEvent) -> None:
         """Print a line of output or a change of state."""
@@ -46,17 +50,25 @@ class TaskPrinter:
         if dropped > 0 and self._output.json:
             self._output.print_json_line({"event": "dropped", "task_id": task_id, "size_bytes": dropped})
         elif dropped > 0:
+            self._progress_of = None
             note = f"{format_size(dropped)}B of output were dropped here, because the log exceeds tasks.max_log_size."
             self._output.print_note(self._prefixes[task_id] + note, style="yellow")
 
     def _print_line(self, task_id: str, line: schemas.TaskLogLine) -> None:
-        stream = sys.stderr if line["stream"] == "stderr" else sys.stdout
-        text = replace_control_characters(line["text"]) if stream.isatty() else line["text"]
-        stream.write(f"{self._prefixes[task_id]}{text}\n")
+        """Print a line. The states of a progress bar go to stderr, and on a terminal the next line replaces them."""
+        is_progress, text = line["text"].endswith("\r"), line["text"].removesuffix("\r")
+        stream = sys.stderr if is_progress or line["stream"] == "stderr" else sys.stdout
+        text = self._prefixes[task_id] + (replace_control_characters(text) if stream.isatty() else text)
+        if stream.isatty():
+            if is_progress:
+                text = text[: shutil.get_terminal_size().columns - 1]
+            text = _ERASE_PREVIOUS_LINE + text if self._progress_of == task_id else text
+            self._progress_of = task_id if is_progress else None
+        stream.write(f"{text}\n")
         stream.flush()
 
     def _print_progress(self, task: Task) -> None:
-        prefix = self._prefixes[task.id]
+        prefix, self._progress_of = self._prefixes[task.id], None
         for attempt in task.attempts[:-1] if task.is_finished else task.attempts:
             if attempt.finished_at and attempt.error and (task.id, attempt.number) not in self._reported_attempts:
                 self._reported_attempts.add((task.id, attempt.number))

@@ -1,5 +1,6 @@
 """The options that `iarnet run` and `iarnet claims create` share: limits, environment and placement."""
 
+import re
 from dataclasses import dataclass
 from typing import Annotated
 
@@ -28,6 +29,13 @@ class WorkloadOptions:
     storage: Annotated[_Text, typer.Option(metavar="SIZE", help="Disk limit. Defaults to none.")] = None
     bandwidth: Annotated[
         _Text, typer.Option(metavar="RATE", help="Network limit in each direction, such as 10Mbit. Defaults to none.")
+    ] = None
+    shm_size: Annotated[_Text, typer.Option(metavar="SIZE", help="Size of /dev/shm. Defaults to the memory.")] = None
+    pids_limit: Annotated[
+        int | None, typer.Option(metavar="N", help="Most processes and threads. Follows the CPU and memory.", min=1)
+    ] = None
+    ulimits: Annotated[
+        _Texts, typer.Option("--ulimit", metavar="NAME=N", help="Set a ulimit, such as memlock=-1. Repeatable.")
     ] = None
     gpu: Annotated[
         _Text, typer.Option("--gpus", "--gpu", metavar="N", help="Number of GPUs, or a share of one such as 0.5.")
@@ -117,7 +125,8 @@ class WorkloadOptions:
             {"secrets": parse_assignments(self.secrets or (), "--secret")},
             parse_quantity_options(cpu=self.cpu, memory=self.memory, storage=self.storage, gpu=self.gpu),
             parse_quantity_options(stop_grace_period=self.stop_grace_period, gpu_memory=self.gpu_memory),
-            parse_quantity_options(bandwidth=self.bandwidth),
+            parse_quantity_options(bandwidth=self.bandwidth, shm_size=self.shm_size),
+            {"pids_limit": self.pids_limit, "options": _parse_ulimits(self.ulimits)},
             {"devices": devices if any(devices.values()) else None},
         )
 
@@ -132,3 +141,14 @@ def parse_device_counts(options: list[str] | None) -> dict[str, int]:
             message = f"The number of {kind} devices must be a whole number from 1."
             raise InvalidInput(message, where="--device", hint=f"For example: --device {kind}=1.")
     return {kind: int(count) for kind, count in counts.items()}
+
+
+def _parse_ulimits(options: list[str] | None) -> SpecFields | None:
+    """Convert the values of `--ulimit`, which are `NAME=SOFT[:HARD]` as for Docker."""
+    ulimits = {}
+    for name, text in parse_key_values(options, "--ulimit", example="memlock=-1").items():
+        if not (match := re.fullmatch(r"(-1|[0-9]{1,18})(?::(-1|[0-9]{1,18}))?", text)):
+            hint = f"For example: --ulimit {name}=4096, or -1 for no limit."
+            raise InvalidInput(f"The ulimit {name} must be a whole number.", where="--ulimit", hint=hint)
+        ulimits[name] = {"soft": int(match[1]), "hard": int(match[2] or match[1])}
+    return {"ulimits": ulimits} if ulimits else None

@@ -30,6 +30,8 @@ UNPRIVILEGED_CAPABILITIES = frozenset(
 
 Any other capability may allow a container escape, so only a user's override can grant it.
 """
+TASK_CAPABILITIES = UNPRIVILEGED_CAPABILITIES | {"AUDIT_WRITE", "SYS_CHROOT"}
+"""The Linux capabilities of tasks and claims. The other two are Docker's defaults too, and sshd needs them."""
 
 
 BROWSER_ENV_PREFIXES = (

@@ -35,6 +35,9 @@ MAX_DRAIN_TIMEOUT_S = 600.0
 """The timeout for removing an instance allows for both of these maximums."""
 DEFAULT_PIDS_LIMIT = 512
 MAX_PIDS_LIMIT = 4096
+"""The most processes and threads of a component. A large task may have more, up to `MAX_TASK_PIDS_LIMIT`."""
+MAX_TASK_PIDS_LIMIT = 65_536
+MEMORY_BYTES_PER_PID = 2 * 1024**2
 MIN_CPU_LIMIT_MILLIS, MAX_CPU_LIMIT_MILLIS = 10, 1_000_000
 """Docker refuses a limit below the minimum."""
 MAX_FILE_BYTES = 64 * 1024
@@ -54,6 +57,11 @@ def require_valid_bandwidth(bits_per_s: int) -> int:
 
 BandwidthLimit = Annotated[int, Field(ge=0, le=MAX_BANDWIDTH_BPS), AfterValidator(require_valid_bandwidth)]
 """Bits per second in each direction. Zero means no limit."""
+
+
+def compute_max_pids_limit(memory_bytes: int) -> int:
+    """Return the highest process limit for a memory limit. Process IDs are a resource of the whole machine."""
+    return min(max(MAX_PIDS_LIMIT, memory_bytes // MEMORY_BYTES_PER_PID), MAX_TASK_PIDS_LIMIT)
 
 
 def is_ipv4_address(host: str) -> bool:
@@ -125,7 +133,7 @@ class ContainerOptions(Value):
     code_volumes: tuple[str, ...] = ()
     shm_bytes: int = Field(default=0, ge=0)
     cpu_limit_millis: int = Field(default=0, ge=0, le=MAX_CPU_LIMIT_MILLIS)
-    pids: int = Field(default=DEFAULT_PIDS_LIMIT, ge=1, le=MAX_PIDS_LIMIT)
+    pids: int = Field(default=DEFAULT_PIDS_LIMIT, ge=1, le=MAX_TASK_PIDS_LIMIT)
     bandwidth_bps: BandwidthLimit = 0
     ulimits: dict[str, Ulimit] = {}
     sysctls: dict[SysctlName, str] = {}

@@ -322,17 +322,27 @@ class ListeningSocket(Value):
 
 
 class LogQuery(Value):
-    """Options for reading logs. `since` excludes earlier lines, and a `tail` of None selects all that are kept."""
+    """Options for reading logs. `since` excludes earlier lines, and a `tail` of None selects all that are kept.
+
+    With `progress`, following a task also yields the states of its progress bars, where the provider can read them.
+    """
 
     tail: int | None = Field(default=200, ge=0, le=100_000)
     follow: bool = False
     since: Timestamp | None = None
+    progress: bool = False
 
 
 class LogLine(Value):
-    """One line of an instance's output."""
+    """One line of an instance's output. With `is_progress`, it is unfinished, and the program will redraw it."""
 
     instance: str
     time: Timestamp | None = None
     stream: Literal["stdout", "stderr"] = "stdout"
     text: str
+    is_progress: bool = False
+
+
+def select_visible_text(line: str) -> str:
+    """Return the last state of a line that was redrawn with carriage returns."""
+    return line.rstrip("\r").rpartition("\r")[2]

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from iarnet.models.allocation import is_allocation_name
 from iarnet.models.base import Value
-from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, HealthCheck, Volume
-from iarnet.models.container import ContainerOptions
+from iarnet.models.component import TASK_CAPABILITIES, UNPRIVILEGED_CAPABILITIES, Component, HealthCheck, Volume
+from iarnet.models.container import ContainerOptions, compute_max_pids_limit
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.provider import ProviderCapabilities
 from iarnet.models.resources import Resources
@@ -98,6 +98,11 @@ def find_spec_refusal(spec: InstanceSpec) -> Refusal | None:
     return find_component_refusal(spec) or next(_check_spec(spec), None)
 
 
+def find_container_refusal(options: ContainerOptions) -> Refusal | None:
+    """Return the first container option that no peer would accept, or None."""
+    return next(_check_container(options), None)
+
+
 def is_safe_sysctl(name: str) -> bool:
     """Return whether a sysctl only tunes the connections of its own container."""
     return _SYSCTL.fullmatch(name) is not None
@@ -115,11 +120,14 @@ def find_probe_refusal(check: HealthCheck) -> Refusal | None:
 
 
 def _check_workload(workload: Component | InstanceSpec) -> Iterator[Refusal]:
+    is_task = isinstance(workload, InstanceSpec) and is_task_app(workload.app)
     for name in workload.capabilities:
-        if name not in UNPRIVILEGED_CAPABILITIES:
+        if name not in (TASK_CAPABILITIES if is_task else UNPRIVILEGED_CAPABILITIES):
             yield Refusal("capabilities", f"the Linux capability {name[:40]}")
     if not workload.resources.memory_bytes:
         yield Refusal("resources.memory", "an instance without a memory limit")
+    if workload.container.pids > (most := compute_max_pids_limit(workload.resources.memory_bytes)):
+        yield Refusal("container.pids", f"more than {most} processes with this much memory")
     if len(workload.volumes) > _MAX_VOLUMES:
         yield Refusal("volumes", f"more than {_MAX_VOLUMES} volumes")
     for volume in workload.volumes:

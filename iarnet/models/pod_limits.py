@@ -4,7 +4,9 @@ import re
 from typing import NamedTuple
 
 from iarnet.models.component import Component
+from iarnet.models.container import DEFAULT_PIDS_LIMIT, ContainerOptions
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.workload import is_task_app
 
 POD_CONTAINER_OPTIONS = (
     *("extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin", "stop_grace_period_s", "drain_timeout_s"),
@@ -41,15 +43,11 @@ def find_user_refusal(user: str | None) -> PodRefusal | None:
 
 def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
     """Return the first thing that a component or an instance asks for and a pod cannot honor."""
-    if refusal := find_user_refusal(workload.user):
-        return refusal
     options = workload.container
-    tmpfs = [each for text in options.tmpfs.values() for each in text.split(",")]
+    if isinstance(workload, InstanceSpec) and is_task_app(workload.app):
+        # It is only a default: placement keeps a task that sets the limit off clusters.
+        options = options.model_copy(update={"pids": DEFAULT_PIDS_LIMIT})
     unsupported = {
-        ("sets {}", "remove the setting"): [
-            name for name in options.model_dump(exclude_defaults=True) if name not in POD_CONTAINER_OPTIONS
-        ],
-        ("joins the group {}", "use a numeric ID"): [name for name in options.groups if not name.isdecimal()],
         ("needs the repository's files in the writable volume at {}", "mount them read-only"): [
             volume.path for volume in workload.volumes if volume.seed == "file" or (volume.seed and volume.concurrent)
         ],
@@ -59,6 +57,18 @@ def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
         ("sets the owner of the file {}", "remove its uid and gid"): [
             file.path for file in workload.files if file.uid or file.gid
         ],
+    }
+    return find_user_refusal(workload.user) or find_option_refusal(options) or _select_refusal(unsupported)
+
+
+def find_option_refusal(options: ContainerOptions) -> PodRefusal | None:
+    """Return the first container option that a pod cannot honor."""
+    tmpfs = [each for text in options.tmpfs.values() for each in text.split(",")]
+    unsupported = {
+        ("sets {}", "remove the setting"): [
+            name for name in options.model_dump(exclude_defaults=True) if name not in POD_CONTAINER_OPTIONS
+        ],
+        ("joins the group {}", "use a numeric ID"): [name for name in options.groups if not name.isdecimal()],
         ("maps {} to the engine's host", "give it an IP address"): [
             host for host, address in options.extra_hosts.items() if address == "host-gateway"
         ],
@@ -66,6 +76,10 @@ def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
             each for each in tmpfs if each not in _TMPFS_DEFAULTS and not TMPFS_SIZE.fullmatch(each)
         ],
     }
+    return _select_refusal(unsupported)
+
+
+def _select_refusal(unsupported: dict[tuple[str, str], list[str]]) -> PodRefusal | None:
     for (request, advice), values in unsupported.items():
         if values:
             return PodRefusal(request.format(values[0]), advice)

@@ -9,7 +9,13 @@ from iarnet.models.allocation import AllocationTerms, build_allocation_name
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.component import EnvName, PlacementConstraints
-from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, BandwidthLimit, ContainerPath
+from iarnet.models.container import (
+    DEFAULT_STOP_GRACE_PERIOD_S,
+    BandwidthLimit,
+    ContainerOptions,
+    ContainerPath,
+    compute_max_pids_limit,
+)
 from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
 from iarnet.models.instance import PortBinding
 from iarnet.models.job import JobRun
@@ -17,6 +23,7 @@ from iarnet.models.own_volume import OwnVolume
 from iarnet.models.preemption import Preemption, Priority
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.task_container import TaskContainerOptions, compute_pids_limit
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
 from iarnet.models.workload import WorkloadType, build_job_instance_name, build_task_instance_name
@@ -81,6 +88,9 @@ class TaskSpec(Value):
         image: A container image, or the disk image of a virtual machine. A process has none.
         command: The argument vector. Empty selects the image's default.
         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+        shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
+        pids_limit: The most processes and threads. Zero selects a limit that follows the CPU and memory.
+        options: Further options of a container.
         vm: Options of a virtual machine.
         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
         devices: Which GPUs it accepts, and the other devices that it needs.
@@ -106,6 +116,9 @@ class TaskSpec(Value):
     secrets: dict[EnvName, _Reference] = Field(default={}, max_length=64)
     working_dir: ContainerPath | None = None
     user: _Reference | None = None
+    shm_bytes: _Amount = 0
+    pids_limit: _Amount = 0
+    options: TaskContainerOptions = TaskContainerOptions()
     vm: VmOptions = VmOptions()
     ports: tuple[ForwardedPort, ...] = Field(default=(), max_length=32)
     resources: TaskResources = TaskResources()
@@ -128,6 +141,28 @@ class TaskSpec(Value):
     def uses_files(self) -> bool:
         """Whether the task gets an input and an output directory."""
         return bool(self.inputs) or self.outputs
+
+    def build_container_options(self) -> ContainerOptions:
+        """Return the options of its instance."""
+        resources = self.resources
+        sized = {
+            "shm_bytes": self.shm_bytes or resources.memory_bytes,
+            "pids": self.pids_limit or compute_pids_limit(resources.cpu_millis, resources.memory_bytes),
+        }
+        return ContainerOptions(
+            stop_grace_period_s=self.stop_grace_period_s,
+            bandwidth_bps=resources.bandwidth_bps,
+            **dict(self.options),
+            **(sized if self.type == "container" else {}),
+        )
+
+    @model_validator(mode="after")
+    def _require_memory_for_limits(self) -> Self:
+        if self.shm_bytes > self.resources.memory_bytes:
+            raise ValueError("shared memory cannot exceed the memory limit; request more memory")
+        if self.pids_limit > (most := compute_max_pids_limit(self.resources.memory_bytes)):
+            raise ValueError(f"pids_limit can be at most {most} with this much memory")
+        return self
 
     @model_validator(mode="after")
     def _require_applicable_fields(self) -> Self:
@@ -168,8 +203,8 @@ class TaskSpec(Value):
 
 _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
     "container": ("vm", "ports"),
-    "process": ("image", "entrypoint", "user", "working_dir", "vm", "ports"),
-    "vm": ("entrypoint", "user", "working_dir"),
+    "process": ("image", "entrypoint", "user", "working_dir", "vm", "ports", "shm_bytes", "pids_limit", "options"),
+    "vm": ("entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options"),
 }
 
 
@@ -345,7 +380,10 @@ class Task(Value):
 
 
 class TaskLogLine(Value):
-    """A line of a task's output. `offset` is the size in bytes of the task's log up to and including this line."""
+    """A line of a task's output. `offset` is the size in bytes of the task's log up to and including this line.
+
+    A `text` that ends with a carriage return is the state of a progress bar, which a later line replaces.
+    """
 
     offset: int
     attempt: int

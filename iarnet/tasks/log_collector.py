@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 
 from iarnet.errors import NotFound
 from iarnet.models.app_log import LogSource, RetainedLine
-from iarnet.models.instance import LogLine, LogQuery
+from iarnet.models.instance import LogLine, LogQuery, select_visible_text
 from iarnet.models.task import Task, TaskLogLine
 from iarnet.providers.base import Provider
 from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
@@ -47,9 +47,12 @@ class TaskLogCollector:
         attempt, redact = task.attempts[-1], await self._create_redactor(task)
         stored = await self._logs.read_tail(task.id, _MAX_LINES_PER_INSTANT)
         offset = stored[-1].offset if stored else 0
-        times = [line.time for line in stored if line.attempt == attempt.number]
+        times = [line.time for line in stored if line.attempt == attempt.number and not line.text.endswith("\r")]
         since = max(times, default=None)
-        source = provider.logs(attempt.instance, LogQuery(tail=None, follow=follow, since=since))
+        if not times and len(stored) == _MAX_LINES_PER_INSTANT and stored[0].attempt == attempt.number:
+            since = stored[0].time  # only progress has been written since long before then
+        query = LogQuery(tail=None, follow=follow, since=since, progress=follow and not task.job)
+        source = provider.logs(attempt.instance, query)
         buffer: asyncio.Queue[LogLine | None] = asyncio.Queue(_MAX_BATCH_LINES)
         reader = asyncio.create_task(_read_new_lines(source, buffer, since, times.count(since) if since else 0))
         try:
@@ -58,7 +61,7 @@ class TaskLogCollector:
                 received = [await buffer.get(), *(buffer.get_nowait() for _ in range(buffer.qsize()))]
                 batch = []
                 for line in filter(None, received):
-                    text = redact(line.text)
+                    text = select_visible_text(redact(line.text)) + ("\r" if line.is_progress else "")
                     offset += len(text.encode(errors="replace")) + 1
                     fields = {"time": line.time or self._clock(), "stream": line.stream, "text": text}
                     batch.append(TaskLogLine(offset=offset, attempt=attempt.number, **fields))

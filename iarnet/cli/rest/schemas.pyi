@@ -5564,6 +5564,19 @@ class TaskAttempt(TypedDict):
 
 
 @final
+class TaskContainerOptions(TypedDict):
+    ulimits: NotRequired[dict[str, Ulimit]]
+    tmpfs: NotRequired[dict[str, str]]
+    sysctls: NotRequired[dict[str, str]]
+    groups: NotRequired[list[str]]
+    cap_drop: NotRequired[list[str]]
+    extra_hosts: NotRequired[dict[str, str]]
+    dns_search: NotRequired[list[str]]
+    dns_options: NotRequired[list[str]]
+    stop_signal: NotRequired[str | None]
+
+
+@final
 class TaskLog(TypedDict):
     lines: list[TaskLogLine]
 
@@ -5591,6 +5604,9 @@ class TaskSpec(TypedDict):
     secrets: NotRequired[dict[str, str]]
     working_dir: NotRequired[str | None]
     user: NotRequired[str | None]
+    shm_bytes: NotRequired[int]
+    pids_limit: NotRequired[int]
+    options: NotRequired[TaskContainerOptions]
     vm: NotRequired[VmOptions]
     ports: NotRequired[list[ForwardedPort]]
     resources: NotRequired[TaskResources]

@@ -117,3 +117,16 @@ async def open_exec_stream(
         hint="Run `docker exec` on the engine's host for details.",
     )
     return ExecStream(created["Id"], reader, writer, socket_transport, tty=tty)
+
+
+async def open_attach_stream(engine: DockerEngineClient, container: str) -> ExecStream:
+    """Attach to the output of a container that has no TTY, from now on. Raises like `open_upgraded_connection`."""
+    version = await engine.query(lambda c: str(c.api_version))
+    reader, writer, socket_transport = await open_upgraded_connection(
+        engine.connection,
+        f"/v{version}/containers/{container}/attach?stream=1&stdout=1&stderr=1",
+        ("Upgrade: tcp",),
+        name="attach",
+        hint="Run `docker attach` on the engine's host for details.",
+    )
+    return ExecStream("", reader, writer, socket_transport, tty=False)

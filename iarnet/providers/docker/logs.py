@@ -1,7 +1,7 @@
 """Container logs as lines with a timestamp and a stream name."""
 
 import struct
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing
 from datetime import datetime
 from typing import Literal
@@ -9,8 +9,11 @@ from typing import Literal
 import requests
 
 from iarnet.models.instance import LogLine, LogQuery
+from iarnet.providers.docker.exec import DockerExecSession
+from iarnet.providers.docker.exec_stream import open_attach_stream
 from iarnet.providers.docker_engine.client import DockerEngineClient
 from iarnet.providers.docker_engine.raw_requests import open_engine_stream
+from iarnet.providers.progress import add_progress
 
 _Frame = tuple[Literal["stdout", "stderr"], bytes]
 
@@ -20,13 +23,24 @@ _MAX_LINE_LENGTH = 64 * 1024
 _BUFFERED_FRAMES = 64
 
 
-async def stream_logs(
+def stream_logs(
     engine: DockerEngineClient, id: str, name: str, query: LogQuery, *, tty: bool = False
-) -> AsyncIterator[LogLine]:
+) -> AsyncGenerator[LogLine, None]:
     """Stream a container's log lines, attributed to instance `name`. Raises `NotFound`.
 
     `tty` must match the container's configuration, because it changes the framing.
     """
+
+    async def attach() -> DockerExecSession:
+        return DockerExecSession(engine, await open_attach_stream(engine, id))
+
+    lines = _stream_lines(engine, id, name, query, tty=tty)
+    return add_progress(lines, attach, name) if query.follow and query.progress and not tty else lines
+
+
+async def _stream_lines(
+    engine: DockerEngineClient, id: str, name: str, query: LogQuery, *, tty: bool
+) -> AsyncGenerator[LogLine, None]:
     parameters = {
         "stdout": 1,
         "stderr": 1,

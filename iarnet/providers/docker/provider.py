@@ -495,8 +495,9 @@ class DockerProvider:
         """Stream the container's log, as `docker logs` does."""
         found = await self._require_container(name)
         tty = bool(found["Config"].get("Tty"))
-        async for line in logs.stream_logs(self._engine, found["Id"], name, query, tty=tty):
-            yield line
+        async with aclosing(logs.stream_logs(self._engine, found["Id"], name, query, tty=tty)) as lines:
+            async for line in lines:
+                yield line
 
     async def usage(self, owner: str) -> list[UsageSample]:
         """Sample the CPU, memory and network usage of the owner's running containers."""

@@ -173,7 +173,7 @@ class SupervisedProgram:
 
     async def read_log(self, instance: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the log, oldest line first. Following ends when the program has exited."""
-        reader = _LogReader(self.directory, query.since)
+        reader = _LogReader(self.directory, query)
         is_live = query.follow and self.is_supervised()
         for line in await asyncio.to_thread(reader.read_tail, query.tail):
             yield _parse_line(instance, line)
@@ -207,9 +207,10 @@ class SupervisedProgram:
 class _LogReader:
     """Reads each line of a log once, across its segments."""
 
-    def __init__(self, directory: Path, since: datetime | None) -> None:
+    def __init__(self, directory: Path, query: LogQuery) -> None:
         self._directory = directory
-        self._since = (since - _EPOCH) // timedelta(microseconds=1) if since else 0
+        self._since = (query.since - _EPOCH) // timedelta(microseconds=1) if query.since else 0
+        self._has_progress = query.progress
         self._segment = self._offset = 0
 
     def read_tail(self, count: int | None) -> deque[bytes]:
@@ -234,7 +235,9 @@ class _LogReader:
         return lines
 
     def _is_selected(self, line: bytes) -> bool:
-        time = line.partition(b" ")[0]
+        time, _, rest = line.partition(b" ")
+        if rest[:1].isupper() and not self._has_progress:
+            return False
         return time.isdigit() and int(time) >= self._since  # a power failure can leave garbage
 
 
@@ -243,6 +246,7 @@ def _parse_line(instance: str, line: bytes) -> LogLine:
     return LogLine(
         instance=instance,
         time=_EPOCH + timedelta(microseconds=int(time)),
-        stream="stderr" if rest.startswith(b"e") else "stdout",
+        stream="stderr" if rest.startswith((b"e", b"E")) else "stdout",
         text=rest[2:].decode(errors="replace"),
+        is_progress=rest[:1].isupper(),
     )

@@ -22,7 +22,10 @@ from typing import Any
 START_FILE = "start.json"
 EXIT_FILE = "exit.json"
 LOG_PREFIX = "log."
-"""Log segments are numbered from 0. Each line is `{microseconds since the epoch} {o|e} {text}`."""
+"""Log segments are numbered from 0. Each line is `{microseconds since the epoch} {o|e} {text}`.
+
+The state of a progress bar has `O` or `E` instead.
+"""
 
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER, _PR_SET_NO_NEW_PRIVS = 1, 36, 38
 _PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, _BPF_INSTRUCTION_BYTES = 22, 2, 8
@@ -34,6 +37,7 @@ _RESERVED_BYTES = 4096
 # The supervisor is outside the program's CPU limit, so a flood of output is slowed down.
 _SECONDS_PER_LINE = 5e-6
 _CANNOT_EXECUTE = 126
+_PROGRESS_INTERVAL_S, _LATE_PROGRESS_INTERVAL_S, _LATE_PROGRESS_AFTER_S = 1.0, 5.0, 60.0
 
 
 class _Log:
@@ -45,6 +49,8 @@ class _Log:
         self._segment_bytes = segment_bytes
         self._partial = {b"o": b"", b"e": b""}
         self._time = 0
+        self._progress = {b"o": b"", b"e": b""}
+        self._progress_at, self._late_at = 0.0, time.monotonic() + _LATE_PROGRESS_AFTER_S
         self._file = self._open()
 
     def add(self, stream: bytes, data: bytes) -> None:
@@ -63,6 +69,19 @@ class _Log:
         with suppress(OSError):  # the disk is full
             self._write(b"".join(records))
         time.sleep(len(records) * _SECONDS_PER_LINE)
+
+    def add_progress(self) -> None:
+        """Write the unfinished lines that are being redrawn, if that is due and they have changed."""
+        if (now := time.monotonic()) < self._progress_at:
+            return
+        self._progress_at = now + (_PROGRESS_INTERVAL_S if now < self._late_at else _LATE_PROGRESS_INTERVAL_S)
+        for stream, rest in self._partial.items():
+            text = rest.rstrip(b"\r").rpartition(b"\r")[2] if b"\r" in rest else b""
+            if text and text != self._progress[stream]:
+                self._time = max(self._time + 1, time.time_ns() // 1000)
+                with suppress(OSError):  # the disk is full
+                    self._write(b"%d %s %s\n" % (self._time, stream.upper(), text))
+            self._progress[stream] = text
 
     def _write(self, data: bytes) -> None:
         size = os.fstat(self._file).st_size
@@ -92,6 +111,7 @@ class _Supervisor:
         # Every signal that has a handler ends `select`.
         self._wakeup, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
+        self._held: set[int] = set()
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.signal(signal.SIGTERM, lambda *_: self._begin_stop())
 
@@ -105,7 +125,7 @@ class _Supervisor:
         _kill_descendants()
         while ready := select.select(list(self._streams), [], [], 0)[0]:
             self._copy_output(ready)
-        if code and _count_oom_kills(self._launch["oom_file"]):
+        if _count_oom_kills(self._launch["oom_file"]):
             self._result["oom_killed"] = True
         return self._result | {"exit_code": code}
 
@@ -172,6 +192,7 @@ class _Supervisor:
                     self._kill_at, self._is_signaled = time.monotonic(), True
                 self._begin_stop()
             self._copy_output(ready)
+            self._log.add_progress()
             while (child := os.waitpid(-1, os.WNOHANG))[0]:
                 if child[0] == pid:
                     code = os.waitstatus_to_exitcode(child[1])
@@ -196,11 +217,19 @@ class _Supervisor:
     def _continue_stop(self) -> None:
         if self._kill_at is None:
             return
+        top = self._launch["wrapper_depth"] + 1
+        processes = {pid: depth for pid, depth in _list_descendants().items() if depth >= top}
         if not self._is_signaled:  # a wrapper may not have started the program yet
-            for pid, depth in _list_descendants().items():
-                if depth > self._launch["wrapper_depth"]:
-                    self._is_signaled = True
-                    _send_signal(pid, signal.SIGTERM)
+            # All processes end with the program. One without a handler, such as a shell, waits for the others.
+            self._held = {pid for pid, depth in processes.items() if depth == top and not _handles_sigterm(pid)}
+            for pid in self._held:
+                _send_signal(pid, signal.SIGSTOP)
+            for pid in processes:
+                self._is_signaled = True
+                _send_signal(pid, signal.SIGTERM)
+        if not any(_is_alive(pid) for pid in processes.keys() - self._held):
+            while self._held:
+                _send_signal(self._held.pop(), signal.SIGCONT)
         if time.monotonic() >= self._kill_at:
             self._result["is_forced"] = True
             _signal_kill()
@@ -277,6 +306,22 @@ def _signal_kill() -> None:
         suspended |= found
     for pid in suspended:
         _send_signal(pid, signal.SIGKILL)
+
+
+def _read_status(pid: int) -> dict[str, str]:
+    """Return the fields of `/proc/PID/status`, or none if the process is gone."""
+    with suppress(OSError), open(f"/proc/{pid}/status", errors="replace") as file:
+        return {key: value.strip() for key, _, value in (line.partition(":") for line in file)}
+    return {}
+
+
+def _handles_sigterm(pid: int) -> bool:
+    status = _read_status(pid)
+    return any(int(status.get(key, "0"), 16) >> (signal.SIGTERM - 1) & 1 for key in ("SigCgt", "SigIgn"))
+
+
+def _is_alive(pid: int) -> bool:
+    return not _read_status(pid).get("State", "Z").startswith("Z")
 
 
 def _send_signal(pid: int, number: int) -> None:

@@ -46,14 +46,22 @@ async def open_exec_session(
     streams = {"stdin": stdin, "stdout": True, "stderr": not tty, "tty": tty}
     query = [("container", container), *(("command", argument) for argument in command)]
     query += [(stream, "true") for stream, is_attached in streams.items() if is_attached]
+    return await _open_session(client, POD.build_path(namespace, name, "exec"), query, f"run a command in pod {name}")
+
+
+async def attach_to_output(client: KubernetesClient, pod: Object) -> "KubernetesExecSession":
+    """Attach to the output of a pod's program, from now on. Raises `ProviderRefused` without the permission."""
+    namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+    query = [("container", CONTAINER_NAME), ("stdout", "true"), ("stderr", "true")]
+    return await _open_session(client, POD.build_path(namespace, name, "attach"), query, f"attach to pod {name}")
+
+
+async def _open_session(
+    client: KubernetesClient, path: str, query: list[tuple[str, str]], action: str
+) -> "KubernetesExecSession":
     connection = contextlib.AsyncExitStack()
     websocket = await connection.enter_async_context(
-        client.open_websocket(
-            POD.build_path(namespace, name, "exec"),
-            action=f"run a command in pod {name}",
-            query=query,
-            protocols=[_PROTOCOL],
-        )
+        client.open_websocket(path, action=action, query=query, protocols=[_PROTOCOL])
     )
     return KubernetesExecSession(client, websocket, connection)
 

@@ -50,6 +50,7 @@ RULES = (
         ("get", "create"),
         feature="port forwarding, and the HTTP status in health checks of /",
     ),
+    Rule("", "pods/attach", ("get", "create"), feature="the progress bars of tasks"),
     Rule("", "events", _READ),
     Rule("", "services", _MANAGE),
     Rule("", "secrets", _MANAGE),

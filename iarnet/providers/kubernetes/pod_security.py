@@ -6,7 +6,7 @@ See https://kubernetes.io/docs/concepts/security/pod-security-standards/#restric
 import re
 
 from iarnet.errors import ProviderRefused
-from iarnet.models.component import UNPRIVILEGED_CAPABILITIES
+from iarnet.models.component import TASK_CAPABILITIES, UNPRIVILEGED_CAPABILITIES
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.registry import DOCKER_HUB, parse_image_reference
 from iarnet.models.workload import is_task_app
@@ -56,7 +56,8 @@ def restrict_spec(spec: InstanceSpec, image_user: str | None, namespace: str) ->
         ProviderRefused: The instance needs root or a privileged capability.
     """
     policy = f"namespace {namespace} enforces the Pod Security Standard `restricted`"
-    if privileged := [name for name in spec.capabilities if name not in UNPRIVILEGED_CAPABILITIES]:
+    defaults = TASK_CAPABILITIES if is_task_app(spec.app) else UNPRIVILEGED_CAPABILITIES
+    if privileged := [name for name in spec.capabilities if name not in defaults]:
         raise ProviderRefused(
             f"{spec.component} needs the capability {privileged[0]}, but {policy}.",
             where=spec.name,

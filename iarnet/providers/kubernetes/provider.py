@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Collection, Sequence
 from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
+from functools import partial
 from operator import attrgetter
 from typing import IO
 from weakref import WeakValueDictionary
@@ -40,7 +41,7 @@ from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.cluster import Cluster
 from iarnet.providers.kubernetes.controllers import Workload
 from iarnet.providers.kubernetes.events import stream_events
-from iarnet.providers.kubernetes.exec import open_exec_session
+from iarnet.providers.kubernetes.exec import attach_to_output, open_exec_session
 from iarnet.providers.kubernetes.health import HealthReader
 from iarnet.providers.kubernetes.images import ClusterImages
 from iarnet.providers.kubernetes.inventory import list_resources
@@ -63,6 +64,7 @@ from iarnet.providers.kubernetes.traffic_admission import withhold_traffic
 from iarnet.providers.kubernetes.usage import UsageReader
 from iarnet.providers.kubernetes.volume_seeding import describe_conflicts
 from iarnet.providers.kubernetes.workloads import WorkloadView, watch_workloads
+from iarnet.providers.progress import add_progress
 from iarnet.providers.readiness import build_disappeared_error
 from iarnet.providers.staged_inputs import StagedInputs
 from iarnet.runtime import fault_injection
@@ -347,7 +349,10 @@ class KubernetesProvider(NativeServicesMixin):
         # The node of a lost task may be unreachable.
         if (pod := workload.pod) and workload.instance.state != "lost":
             stream = stream_task_logs if workload.is_task else stream_logs
-            async with aclosing(stream(self.cluster.client, pod, name, query)) as lines:
+            lines = stream(self.cluster.client, pod, name, query)
+            if query.follow and query.progress:
+                lines = add_progress(lines, partial(attach_to_output, self.cluster.client, pod), name)
+            async with aclosing(lines):
                 async for line in lines:
                     yield line
 

@@ -1,16 +1,20 @@
 """Stopping and removing the Job of a task. Unlike other instances, a stopped task keeps its pod and thus its log."""
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 
 from iarnet.errors import NotFound, StopUnconfirmed
+from iarnet.providers.base import ExecSession
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import is_terminating
 from iarnet.providers.kubernetes.controllers import STOP_DEADLINE_S, Workload, is_finished
+from iarnet.providers.kubernetes.exec import open_exec_session
 from iarnet.providers.kubernetes.logs import get_container_status
 from iarnet.providers.kubernetes.task_files import signal_program
 from iarnet.providers.kubernetes.termination import build_unconfirmed_error, get_stop_timeout_s, stop_workload
 from iarnet.providers.kubernetes.workloads import WorkloadView
+from iarnet.providers.process_group import kill_process_group, terminate_process_group
 
 _KILL_TIMEOUT_S = 60.0
 
@@ -25,7 +29,7 @@ async def stop_task(view: WorkloadView, workload: Workload) -> bool:
     if state != "running":
         return state in ("created", "pending") and await stop_workload(view, workload)
     # Ending the pod would also delete the task's outputs.
-    if not await _stop_with_signals(view, workload):
+    if not (workload.pod and await _stop_with_signals(view, workload)):
         await end_pod(view, workload)
     stopped = view.get(name)
     return bool(stopped and stopped.instance.was_killed and not stopped.instance.oom_killed)
@@ -84,7 +88,7 @@ async def withdraw_task(view: WorkloadView, workload: Workload) -> bool:
 
 
 async def _stop_with_signals(view: WorkloadView, workload: Workload) -> bool:
-    """Stop only the program of a task that has files, as the kubelet would. Return whether that has worked."""
+    """Stop the processes of a task's program, but not the pod's other containers. Return whether that has worked."""
 
     def has_stopped() -> bool:
         return (current := view.get(workload.identity.name)) is None or current.instance.state != "running"
@@ -94,9 +98,14 @@ async def _stop_with_signals(view: WorkloadView, workload: Workload) -> bool:
             return await view.cluster.cache.wait_for(has_stopped, timeout_s=timeout_s)
         return False
 
-    if not await signal_program(view, workload, "TERM"):
-        return False
-    if await wait(workload.controller["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]):
-        return True
-    await signal_program(view, workload, "KILL")
-    return await wait(_KILL_TIMEOUT_S)
+    async def execute(command: Sequence[str]) -> ExecSession:
+        return await open_exec_session(view.cluster.client, workload.pod or {}, command)
+
+    async with terminate_process_group(execute) as is_signaled:
+        if not (is_signaled or await signal_program(view, workload, "TERM")):
+            return False
+        if await wait(workload.controller["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]):
+            return True
+    return (await signal_program(view, workload, "KILL") or await kill_process_group(execute)) and await wait(
+        _KILL_TIMEOUT_S
+    )

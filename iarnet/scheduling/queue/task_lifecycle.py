@@ -4,8 +4,7 @@ import re
 from datetime import datetime, timedelta
 
 from iarnet.models.allocation import build_allocation_name
-from iarnet.models.component import EnvVar, Volume
-from iarnet.models.container import ContainerOptions
+from iarnet.models.component import TASK_CAPABILITIES, EnvVar, Volume
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
@@ -28,6 +27,7 @@ from iarnet.models.task import (
     TaskError,
     TaskOutcome,
     TaskOutputs,
+    TaskSpec,
 )
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.secrets.base import qualify_secret_name
@@ -112,7 +112,7 @@ def record_exit(task: Task, instance: Instance) -> Task:
         where, hint = "resources.storage_bytes", "Request more disk space."
         error = TaskError(code="DiskLimitExceeded", message=message, where=where, hint=hint)
         return decide_attempt(task, "failed", error)
-    if instance.exit_code == 0:
+    if instance.exit_code == 0 and not instance.oom_killed:
         return decide_attempt(task, "succeeded")
     if instance.device_problem:
         return decide_attempt(task, "failed", describe_lost_device(instance))
@@ -120,6 +120,8 @@ def record_exit(task: Task, instance: Instance) -> Task:
     if instance.oom_killed:
         code, hint = "OutOfMemory", f"Request more than {format_size(task.spec.resources.memory_bytes)} of memory."
     message = f"The task {instance.exit_description}" + (f": {instance.message}" if instance.message else ".")
+    if instance.exit_code == 0:
+        message = "A process of the task ran out of memory and was killed, although its command exited with 0."
     return decide_attempt(task, "failed", TaskError(code=code, message=message, where=instance.name, hint=hint))
 
 
@@ -245,6 +247,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         "IARNET_TASK_ATTEMPT": str(attempt.number),
         "IARNET_TASK_INDEX": str(task.index),
         "IARNET_TASK_COUNT": str(spec.count),
+        # Python would otherwise hold its output back until 8 KiB have accumulated.
+        **({} if spec.type == "vm" else {"PYTHONUNBUFFERED": "1"}),
         **_build_gang_variables(task),
         **_build_checkpoint_variable(task),
     } | spec.env
@@ -281,9 +285,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         preemptible=spec.preemptible,
         is_claim=task.kind == "claim",
         project=task.project,
-        container=ContainerOptions(
-            stop_grace_period_s=spec.stop_grace_period_s, bandwidth_bps=spec.resources.bandwidth_bps
-        ),
+        capabilities=_list_capabilities(spec),
+        container=spec.build_container_options(),
     )
 
 
@@ -302,6 +305,11 @@ def _build_own_volumes(task: Task) -> tuple[Volume, ...]:
     """Return the own volume that the last attempt mounts, if any. A provider moves a home to that of the user."""
     name, path = (HOME_VOLUME, FALLBACK_HOME) if task.claim else (CHECKPOINT_VOLUME, CHECKPOINT_DIR)
     return (Volume(name=name, path=path, key=key),) if (key := task.attempts[-1].volume) else ()
+
+
+def _list_capabilities(spec: TaskSpec) -> tuple[str, ...]:
+    dropped = {name.upper().removeprefix("CAP_") for name in spec.options.cap_drop}
+    return () if spec.type != "container" or "ALL" in dropped else tuple(sorted(TASK_CAPABILITIES - dropped))
 
 
 def _build_gang_variables(task: Task) -> dict[str, str]:

@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.claim_state import ClaimState
+from iarnet.models.container import ContainerOptions
 from iarnet.models.lease import Lease
 from iarnet.models.placement import PlacementDemand, ProviderRejection, Requirement
-from iarnet.models.pod_limits import find_user_refusal
+from iarnet.models.pod_limits import find_option_refusal, find_user_refusal
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
@@ -73,6 +74,8 @@ def build_task_demand(
         Requirement("disk_limit", "has a disk limit"): spec.resources.storage_bytes,
         Requirement("task_files", "has input or output files"): spec.uses_files,
     }
+    options = {"bandwidth_bps": spec.resources.bandwidth_bps, "pids": spec.pids_limit, **dict(spec.options)}
+    refusal = find_user_refusal(spec.user) or find_option_refusal(ContainerOptions(**dict(spec.options)))
     return PlacementDemand(
         component="claim" if claim else "task",
         names=tuple(filter(None, (*names, array))),
@@ -80,11 +83,11 @@ def build_task_demand(
         resources=spec.resources.to_resources(),
         devices=spec.devices,
         workload=spec.type,
-        container_options=("bandwidth_bps",) if spec.resources.bandwidth_bps else (),
+        container_options=tuple(name for name, is_set in options.items() if is_set),
         requirements=tuple(requirement for requirement, is_used in uses.items() if is_used),
         needs_secrets=bool(spec.secrets),
         constraints=constraints,
-        pod_refusal=refusal.describe() if (refusal := find_user_refusal(spec.user)) else "",
+        pod_refusal=refusal.describe() if refusal else "",
     )
 
 

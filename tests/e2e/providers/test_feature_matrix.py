@@ -227,6 +227,20 @@ def test_task(setup: Setup, tmp_path: Path) -> None:
     assert ((tmp_path / "out" / "words").read_text(), setup.place.mount in done.out) == ("QUIET", True)
 
 
+@Feature("Progress bars and graceful stops of tasks", "tasks.md#output")
+def test_training(setup: Setup) -> None:
+    program = "trap 'sleep 2; echo saved; exit' TERM; while sleep 0.3; do printf '\\rstep %s' $((n += 1)) >&2; done"
+    limits = (f"--provider={setup.place.id}", "--cpu=0.2", "--memory=128Mi", "--stop-grace-period=100s")
+    script = 'df -m /dev/shm; chroot / true && sh -c "$0"; echo not stopped'
+    node = setup.node
+    id = node.ok("run", "--detach", *limits, IMAGE, "sh", "-c", script, program).out.strip()
+    until(lambda: node.ok("tasks", "logs", id).err.count("step") > 1, "the bar is shown and moves", WITHIN_S)
+    node.ok("tasks", "stop", id, timeout_s=WITHIN_S)
+    _, shared_memory, *rest = node.ok("tasks", "logs", id).out.splitlines()
+    assert shared_memory.split()[1] == "128"
+    assert rest[-1].endswith("saved")
+
+
 @Feature(
     "Devices",
     "how-to/share-gpus.md#where-devices-work",

@@ -22107,6 +22107,62 @@ export interface components {
             volume_note: string;
         };
         /**
+         * TaskContainerOptions
+         * @description The options of `ContainerOptions` that apply to a task. They are limited to what needs no permission.
+         */
+        TaskContainerOptions: {
+            /**
+             * Ulimits
+             * @default {}
+             */
+            ulimits: {
+                [key: string]: components["schemas"]["Ulimit"];
+            };
+            /**
+             * Tmpfs
+             * @default {}
+             */
+            tmpfs: {
+                [key: string]: string;
+            };
+            /**
+             * Sysctls
+             * @default {}
+             */
+            sysctls: {
+                [key: string]: string;
+            };
+            /**
+             * Groups
+             * @default []
+             */
+            groups: string[];
+            /**
+             * Cap Drop
+             * @default []
+             */
+            cap_drop: string[];
+            /**
+             * Extra Hosts
+             * @default {}
+             */
+            extra_hosts: {
+                [key: string]: string;
+            };
+            /**
+             * Dns Search
+             * @default []
+             */
+            dns_search: string[];
+            /**
+             * Dns Options
+             * @default []
+             */
+            dns_options: string[];
+            /** Stop Signal */
+            stop_signal: string | null;
+        };
+        /**
          * TaskError
          * @description Why an attempt or a task did not succeed. `code` is a stable error code.
          */
@@ -22241,6 +22297,8 @@ export interface components {
         /**
          * TaskLogLine
          * @description A line of a task's output. `offset` is the size in bytes of the task's log up to and including this line.
+         *
+         *     A `text` that ends with a carriage return is the state of a progress bar, which a later line replaces.
          */
         TaskLogLine: {
             /** Offset */
@@ -22377,6 +22435,9 @@ export interface components {
          *         image: A container image, or the disk image of a virtual machine. A process has none.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
+         *         pids_limit: The most processes and threads. Zero selects a limit that follows the CPU and memory.
+         *         options: Further options of a container.
          *         vm: Options of a virtual machine.
          *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
          *         devices: Which GPUs it accepts, and the other devices that it needs.
@@ -22436,6 +22497,29 @@ export interface components {
             working_dir: string | null;
             /** User */
             user: string | null;
+            /**
+             * Shm Bytes
+             * @default 0
+             */
+            shm_bytes: number;
+            /**
+             * Pids Limit
+             * @default 0
+             */
+            pids_limit: number;
+            /**
+             * @default {
+             *       "ulimits": {},
+             *       "tmpfs": {},
+             *       "sysctls": {},
+             *       "groups": [],
+             *       "cap_drop": [],
+             *       "extra_hosts": {},
+             *       "dns_search": [],
+             *       "dns_options": []
+             *     }
+             */
+            options: components["schemas"]["TaskContainerOptions"];
             /**
              * @default {
              *       "cloud_init": ""
@@ -24677,6 +24761,9 @@ export interface components {
          *         image: A container image, or the disk image of a virtual machine. A process has none.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
+         *         pids_limit: The most processes and threads. Zero selects a limit that follows the CPU and memory.
+         *         options: Further options of a container.
          *         vm: Options of a virtual machine.
          *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
          *         devices: Which GPUs it accepts, and the other devices that it needs.
@@ -24736,6 +24823,29 @@ export interface components {
             working_dir?: string | null;
             /** User */
             user?: string | null;
+            /**
+             * Shm Bytes
+             * @default 0
+             */
+            shm_bytes?: number;
+            /**
+             * Pids Limit
+             * @default 0
+             */
+            pids_limit?: number;
+            /**
+             * @default {
+             *       "ulimits": {},
+             *       "tmpfs": {},
+             *       "sysctls": {},
+             *       "groups": [],
+             *       "cap_drop": [],
+             *       "extra_hosts": {},
+             *       "dns_search": [],
+             *       "dns_options": []
+             *     }
+             */
+            options?: components["schemas"]["TaskContainerOptionsInput"];
             /**
              * @default {
              *       "cloud_init": ""
@@ -24828,6 +24938,72 @@ export interface components {
              * @default false
              */
             outputs?: boolean;
+        };
+        /**
+         * TaskContainerOptions
+         * @description The options of `ContainerOptions` that apply to a task. They are limited to what needs no permission.
+         */
+        TaskContainerOptionsInput: {
+            /**
+             * Ulimits
+             * @default {}
+             */
+            ulimits?: {
+                [key: string]: components["schemas"]["UlimitInput"];
+            };
+            /**
+             * Tmpfs
+             * @default {}
+             */
+            tmpfs?: {
+                [key: string]: string;
+            };
+            /**
+             * Sysctls
+             * @default {}
+             */
+            sysctls?: {
+                [key: string]: string;
+            };
+            /**
+             * Groups
+             * @default []
+             */
+            groups?: string[];
+            /**
+             * Cap Drop
+             * @default []
+             */
+            cap_drop?: string[];
+            /**
+             * Extra Hosts
+             * @default {}
+             */
+            extra_hosts?: {
+                [key: string]: string;
+            };
+            /**
+             * Dns Search
+             * @default []
+             */
+            dns_search?: string[];
+            /**
+             * Dns Options
+             * @default []
+             */
+            dns_options?: string[];
+            /** Stop Signal */
+            stop_signal?: string | null;
+        };
+        /**
+         * Ulimit
+         * @description Soft and hard value of a ulimit. -1 means unlimited.
+         */
+        UlimitInput: {
+            /** Soft */
+            soft: number;
+            /** Hard */
+            hard: number;
         };
         /**
          * VmOptions

@@ -90,6 +90,8 @@ export default function NewClaimPage() {
                   />
                 ))}
                 <TextField state={state} name="bandwidth" placeholder={taskT("unlimited")} />
+                <TextField state={state} name="shm" placeholder={taskT("followsSize")} />
+                <TextField state={state} name="pids" placeholder={taskT("followsSize")} />
               </div>
             </Section>
             <Section title={taskT("form.scheduling")}>

@@ -150,6 +150,8 @@ function LimitsSection({ state }: { state: FormState }) {
         <TextField state={state} name="gracePeriod" placeholder="10" hint={t("hints.gracePeriod")} />
         <TextField state={state} name="bootTimeout" placeholder={t("nodeDefault")} hint={t("hints.bootTimeout")} />
         <TextField state={state} name="bandwidth" placeholder={t("unlimited")} />
+        <TextField state={state} name="shm" placeholder={t("followsSize")} />
+        <TextField state={state} name="pids" placeholder={t("followsSize")} />
         <Field label={t("fields.cleanup")}>
           <Select
             value={form.cleanup}

@@ -26,6 +26,12 @@ export function buildRunCommand(spec: SpecInput): CliArgument[] {
     ...option("--entrypoint", spec.entrypoint && program),
     ...option("--workdir", spec.working_dir),
     ...option("--user", spec.user),
+    ...option("--shm-size", formatSize(spec.shm_bytes)),
+    ...option("--pids-limit", spec.pids_limit || undefined),
+    ...repeat(
+      "--ulimit",
+      Object.entries(spec.options?.ulimits ?? {}).map(([name, { soft, hard }]) => `${name}=${soft}:${hard}`),
+    ),
     ...option("--cloud-init", vm.cloud_init ? "user-data" : undefined),
     ...option("--boot-timeout", formatSeconds(vm.boot_timeout_s)),
     ...repeat("--publish", spec.ports?.map(formatPort)),

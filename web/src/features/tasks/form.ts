@@ -14,6 +14,8 @@ export const NUMBER_RANGES = {
   memory: [8, 1e9, false],
   disk: [0, 1e9, false],
   bandwidth: [0, 1e6, false],
+  shm: [1, 1e9, false],
+  pids: [1, 65_536, true],
   gpu: [0, 1000, false],
   gpuMemory: [0, 1e6, false],
   maxPrice: [0, 1e9, false],
@@ -71,6 +73,8 @@ export interface TaskForm extends Record<NumberName | TextName, string> {
   spread: Exclude<TaskSpec["placement"]["spread"], boolean> | "";
   gang: boolean;
   preemptible: boolean;
+  /** The form has no fields for these, but keeps those of a template or an earlier task. */
+  options: SpecInput["options"];
 }
 
 type Message =
@@ -104,10 +108,14 @@ export const EMPTY_FORM: TaskForm = {
   spread: "",
   gang: false,
   preemptible: true,
+  options: undefined,
 };
 
 const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
-  container: ["image", "entrypoint", "workingDir", "user", "bandwidth", "gpu", "gpuModels", "gpuMemory", "devices"],
+  container: [
+    ...(["image", "entrypoint", "workingDir", "user", "bandwidth", "shm", "pids", "options"] as const),
+    ...(["gpu", "gpuModels", "gpuMemory", "devices"] as const),
+  ],
   process: [],
   vm: ["image", "cloudInit", "ports", "bootTimeout"],
 };
@@ -149,6 +157,9 @@ export function fillForm(spec: TaskSpec): TaskForm {
     memory: show(resources.memory_bytes, MIB),
     disk: show(resources.storage_bytes || null, MIB),
     bandwidth: show(resources.bandwidth_bps || null, 1e6),
+    shm: show(spec.shm_bytes || null, MIB),
+    pids: show(spec.pids_limit || null),
+    options: spec.options,
     gpu: show(resources.gpu_millis || null, 1000),
     gpuModels: devices.gpu_models.join(", "),
     gpuMemory: show(devices.gpu_memory_bytes || null, GIB),
@@ -244,6 +255,9 @@ export function buildSpec(input: TaskForm): SpecInput {
     entrypoint: entrypoint?.join("") === "" ? [] : entrypoint,
     working_dir: form.workingDir.trim() || undefined,
     user: form.user.trim() || undefined,
+    shm_bytes: scale("shm", MIB),
+    pids_limit: read("pids"),
+    options: form.options,
     env: pickVariables(false),
     secrets: pickVariables(true),
     vm: { cloud_init: form.cloudInit.trim() && form.cloudInit, boot_timeout_s: read("bootTimeout") },

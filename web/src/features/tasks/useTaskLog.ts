@@ -27,7 +27,7 @@ async function followLog(id: string, signal: AbortSignal, publish: (stream: LogS
     try {
       for await (const { data } of streamEvents<Schemas["TaskLogLine" | "Task"]>(path, { signal, query, onOpen })) {
         if ("offset" in data) {
-          buffer.append({ ...data, component: `#${data.attempt}` });
+          buffer.append({ ...data, text: data.text.replace(/\r$/, ""), component: `#${data.attempt}` });
           after = data.offset;
         } else if (data.finished_at) {
           // Only this event marks the end: a node that shuts down also closes the stream.
