@@ -22,14 +22,17 @@ done
 [ "$main" != $$ ] && [ -e "/proc/$main" ] || exit 1
 """
 # The container ends with its first process. One that has no handler, such as a shell, is therefore kept stopped, with
-# the signal pending, until the others have exited.
+# the signal pending, until the others have exited. It must have stopped before, or SIGTERM would be delivered first.
 _TERMINATE = r"""
 handled=0
 while read -r key mask _; do
   case $key in SigCgt:|SigIgn:) handled=$((handled | 0x${mask#????????} & 0x4000));; esac
 done < "/proc/$main/status"
 trap 'kill -CONT "$main"' EXIT
-[ "$handled" != 0 ] || kill -STOP "$main"
+while [ "$handled" = 0 ] && read -r stat < "/proc/$main/stat" && set -- ${stat##*) }; do
+  case $1 in [TtZ]) break;; esac
+  kill -STOP "$main" || exit 1
+done
 kill -TERM "-$main" || exit 1
 echo signaled
 has_others() {

@@ -226,10 +226,12 @@ class _Supervisor:
                 _send_signal(pid, signal.SIGSTOP)
             for pid in processes:
                 self._is_signaled = True
-                _send_signal(pid, signal.SIGTERM)
+                if pid not in self._held:
+                    _send_signal(pid, signal.SIGTERM)
         if not any(_is_alive(pid) for pid in processes.keys() - self._held):
             while self._held:
-                _send_signal(self._held.pop(), signal.SIGCONT)
+                _send_signal(pid := self._held.pop(), signal.SIGTERM)
+                _send_signal(pid, signal.SIGCONT)
         if time.monotonic() >= self._kill_at:
             self._result["is_forced"] = True
             _signal_kill()
