@@ -17,7 +17,7 @@ IarnetError
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
 │       StopUnconfirmed, ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked, RunOverlap,
-│       RolloutRefused, ResetRefused, RequestInProgress, RequestOutcomeUnknown
+│       RolloutRefused, ResetRefused, RequestInProgress, RequestOutcomeUnknown, VolumeFull
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -227,6 +227,10 @@ class RunOverlap(Conflict):
 
 class PortTaken(Conflict):
     """The host port is already in use."""
+
+
+class VolumeFull(Conflict):
+    """A provider has no space for the data of a volume."""
 
 
 class VolumeUnavailable(Conflict):

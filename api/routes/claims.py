@@ -7,7 +7,7 @@ from fastapi import APIRouter, Body, Depends, Query
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
-from api.routes.tasks import TasksDep
+from api.routes.tasks import TasksDep, authorize_specs
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken, QuotaExceeded
 from iarnet.models.base import Value
 from iarnet.models.claim import Claim, ClaimSubmission
@@ -58,6 +58,7 @@ async def create_claim(
     key: IdempotencyKeyDep,
 ) -> Claim:
     """Queue a container that is kept running until it is released. One that can never fit is refused."""
+    authorize_specs(principal, [submission.spec.container], project)
     return await claims.create(submission.spec, principal.name, key, project=project)
 
 

@@ -1,6 +1,6 @@
 """Routes that submit, list, stop and remove tasks, and read their output."""
 
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Sequence
 from typing import Annotated
 
 from fastapi import APIRouter, Body, Depends, Header, Query
@@ -72,10 +72,12 @@ async def _get_task_service(context: ContextDep) -> TaskService:
 TasksDep = Annotated[TaskService, Depends(_get_task_service)]
 
 
-def authorize_specs(principal: Principal, specs: Iterable[TaskSpec], project: str | None = None) -> None:
-    """Raise `Forbidden` if any spec is a process, unless the principal may run a project's programs on a host."""
+def authorize_specs(principal: Principal, specs: Sequence[TaskSpec], project: str | None = None) -> None:
+    """Raise `Forbidden` unless the principal may run the specs' processes on a host, and mount their volumes."""
     if any(spec.type == "process" for spec in specs):
         authorize(principal, "task.run_process", Resource(kind="task", project=project))
+    if any(volume.name for spec in specs for volume in spec.volumes):
+        authorize(principal, "resource.bind", Resource(kind="task", project=project))
 
 
 def authorize_output(principal: Principal, task: Task) -> None:

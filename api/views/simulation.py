@@ -30,9 +30,11 @@ from iarnet.scheduling.placement.affinity import (
     remove_app_workloads,
     select_project_workloads,
 )
+from iarnet.scheduling.placement.volumes import add_volume_locations
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.scenario import build_added_states, select_lost_providers
 from iarnet.scheduling.simulation import QueueSimulation, SimulatedProviders
+from iarnet.store.named_volumes import load_volume_statuses
 from iarnet.store.placement_context import PlacementContexts
 from iarnet.tasks.service import TaskService
 
@@ -62,6 +64,10 @@ async def simulate_scenario(
     contexts = PlacementContexts(store, context.node, tasks.policy.placement)
     placement = await contexts.load_complete(snapshot.providers, snapshot.active)
     placement = placement.model_copy(update={"policy": scenario.policy or placement.policy})
+    volumes = await load_volume_statuses(store, (*snapshot.queued, *snapshot.active, *submitted), snapshot.providers)
+    snapshot = snapshot.model_copy(update={"volumes": volumes})
+    for statuses in volumes.values():
+        placement = add_volume_locations(placement, statuses)
     providers = SimulatedProviders((*snapshot.providers, *added), placement)
     providers.lose(lost)
     queue = QueueSimulation(snapshot, rows, providers, now)

@@ -51,6 +51,23 @@ def parse_quantity_options(**texts: str | None) -> SpecFields:
     return merge_fields(*(parse_quantity(name, text, f"--{name.replace('_', '-')}") for name, text in given))
 
 
+def parse_volume(text: str, where: str) -> SpecFields:
+    """Convert `NAME:PATH[:ro]` or `/HOST/DIRECTORY:PATH` to the fields of a `TaskVolume`. Raises `InvalidInput`."""
+    source, _, rest = text.partition(":")
+    path, _, mode = rest.partition(":")
+    if source.startswith((".", "~")):
+        hint = "Copy it into a volume with `iarnet volumes cp`, or pass it as an input."
+        raise InvalidInput(f"{source} is on this machine, but the work may run on another.", where=where, hint=hint)
+    if not (source and path) or mode not in ("", "ro", "rw"):
+        hint = "Write NAME:/path, NAME:/path:ro, or /host/directory:/path."
+        raise InvalidInput(f"Invalid volume `{text}`.", where=where, hint=hint)
+    if not source.startswith("/"):
+        return {"name": source, "path": path, "read_only": mode == "ro"}
+    if mode == "rw":
+        raise InvalidInput("A host directory is always read-only.", where=where, hint="Write to a named volume.")
+    return {"host_path": source, "path": path, "read_only": True}
+
+
 def merge_fields(*layers: Mapping[str, Any]) -> SpecFields:
     """Merge fields. Later layers win, mappings are merged by key, and None leaves a field unchanged."""
     merged: SpecFields = {}

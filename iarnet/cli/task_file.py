@@ -11,7 +11,7 @@ from pydantic import BaseModel, ValidationError
 
 from iarnet.analysis.declarations.yaml_tree import YamlNode, parse_yaml
 from iarnet.cli.session import CliSession
-from iarnet.cli.task_fields import QUANTITIES, SpecFields, merge_fields, parse_quantity, render_template
+from iarnet.cli.task_fields import QUANTITIES, SpecFields, merge_fields, parse_quantity, parse_volume, render_template
 from iarnet.cli.task_transfer import resolve_local_path, upload_input
 from iarnet.cli.variables import STDIN, read_text
 from iarnet.errors import InvalidComponent, InvalidInput, NotFound
@@ -65,6 +65,8 @@ def read_template_file(session: CliSession, path: str) -> dict[str, Any]:
 def format_template_file(template: TaskTemplate) -> str:
     """Return a template as the YAML that `read_template_file` reads, without the fields that have their defaults."""
     spec = template.spec.model_dump(mode="json", exclude_defaults=True)
+    if template.spec.volumes:
+        spec["volumes"] = [each.describe() for each in template.spec.volumes]
     amounts: dict[tuple[str, ...], Any] = {
         (section, key): value for section in ("resources", "devices") for key, value in spec.pop(section, {}).items()
     }
@@ -146,6 +148,8 @@ def _convert_spec(entries: Mapping[str, YamlNode]) -> SpecFields:
 def _convert_entry(key: str, node: YamlNode) -> SpecFields:
     if key in QUANTITIES:
         return parse_quantity(key, node.text(key), node.where)
+    if key == "volumes":
+        return {key: [parse_volume(each.text("A volume"), each.where) for each in node.items(key)]}
     if key in _DEVICE_FIELDS:
         return {"devices": {_DEVICE_FIELDS[key]: _to_json(node, as_text=key == "gpu_models")}}
     return {key: _to_json(node, as_text=key in _TEXT_KEYS)}

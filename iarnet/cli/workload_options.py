@@ -9,7 +9,7 @@ import typer
 from iarnet.cli.arguments import parse_key_values
 from iarnet.cli.placement_options import require_policy, require_price
 from iarnet.cli.session import CliSession
-from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options
+from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options, parse_volume
 from iarnet.cli.variables import parse_assignments, read_env_files
 from iarnet.errors import InvalidInput
 
@@ -57,6 +57,15 @@ class WorkloadOptions:
     secrets: Annotated[
         _Texts,
         typer.Option("--secret", metavar="NAME=SECRET", help="Set a variable from a stored secret. Repeatable."),
+    ] = None
+    volumes: Annotated[
+        _Texts,
+        typer.Option(
+            "--volume",
+            "-v",
+            metavar="NAME:PATH[:ro]",
+            help="Mount a named volume, or a /directory that a host offers. Repeatable.",
+        ),
     ] = None
     entrypoint: Annotated[_Text, typer.Option(metavar="PROGRAM", help="Replace the image's entrypoint.")] = None
     workdir: Annotated[_Text, typer.Option("--workdir", "-w", metavar="DIR", help="Working directory.")] = None
@@ -122,6 +131,7 @@ class WorkloadOptions:
             {"allocation": self.allocation, "working_dir": self.workdir, "user": self.user},
             {"entrypoint": None if self.entrypoint is None else [self.entrypoint] if self.entrypoint else []},
             {"env": read_env_files(session, self.env_files or ()) | parse_assignments(self.env or (), "--env")},
+            {"volumes": [parse_volume(text, "--volume") for text in self.volumes or ()] or None},
             {"secrets": parse_assignments(self.secrets or (), "--secret")},
             parse_quantity_options(cpu=self.cpu, memory=self.memory, storage=self.storage, gpu=self.gpu),
             parse_quantity_options(stop_grace_period=self.stop_grace_period, gpu_memory=self.gpu_memory),

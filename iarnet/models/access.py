@@ -143,7 +143,8 @@ of the node, or have a private address.
 
 `account.read` and `account.manage` concern the caller's own password and API tokens. A user has them without a role.
 
-`resource.bind` gives an application a resource's credentials. `binding.*` concerns role bindings.
+`resource.bind` gives an application a resource's credentials, and a task a named volume. `binding.*` concerns
+role bindings.
 
 `user.manage` resets any password, so it includes every action that any user may perform.
 

@@ -181,7 +181,7 @@ class Volume(Value):
 
 
 class SharedMount(Value):
-    """The volume `key` of the resource `resource`, which a binding mounts at `path` in another application."""
+    """The volume `key` of the resource `resource`, which a binding or a task mounts at `path`."""
 
     resource: AppName
     key: str

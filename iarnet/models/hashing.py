@@ -29,11 +29,13 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "vm",
         "device_needs",
         "mounts",
+        "host_mounts",
         "image_pin",
         "memory_burst",
     ),
     "ImagePin": ("id", "digest"),
     "SharedMount": ("resource", "key", "path", "read_only"),
+    "HostMount": ("source", "path"),
     "DeviceNeeds": ("gpu_models", "gpu_memory_bytes", "counts"),
     "VmOptions": ("cloud_init", "boot_timeout_s"),
     "BuildSpec": (

@@ -15,6 +15,7 @@ from iarnet.models.preemption import Preemption, Priority
 from iarnet.models.problem import Problem
 from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
+from iarnet.models.task_volumes import HostMount
 from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
 from iarnet.models.volume_helper import is_volume_helper
@@ -47,8 +48,9 @@ class InstanceSpec(Value):
     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
     provider replaces them with its own choice for `device_needs`.
     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
-    registry credential, and the network of a task. `mounts` are the volumes of bound resources. `image_app` is the
-    application that built `image`, if that is not `app`.
+    registry credential, and the network of a task. `mounts` are the volumes of resources or their copies, and
+    `host_mounts` the offered directories of the provider's machine. `image_app` is the application that built
+    `image`, if that is not `app`.
     `image_pin` identifies the content of `image`, whose tag may have moved since.
     With `memory_burst`, the ledger grants it `memory_headroom_bytes` above its reservation, as it grants `devices`.
     """
@@ -70,6 +72,7 @@ class InstanceSpec(Value):
     volumes: tuple[Volume, ...] = ()
     image_volumes: ImageVolumes = ImageVolumes()
     mounts: tuple[SharedMount, ...] = ()
+    host_mounts: tuple[HostMount, ...] = Field(default=(), exclude_if=lambda mounts: not mounts)
     resources: Resources = Resources()
     memory_burst: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
     memory_headroom_bytes: int = Field(default=0, ge=0, exclude_if=lambda size: not size)

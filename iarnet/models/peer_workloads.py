@@ -42,6 +42,8 @@ _SPEC_FIELDS = (
     *("workload", "vm", "task_files", "allocation", "device_needs"),
     "devices",  # never used: the owner replaces them with its own grants
     *("memory_burst", "memory_headroom_bytes"),  # the owner grants the headroom too
+    "mounts",  # the provider finds only the borrower's own volumes
+    "host_mounts",  # the provider checks them against the directories that its owner lends
     "image_pin",  # selects one of the borrower's own images by name, never by ID
     *("priority", "preemptible", "is_claim", "project", "max_price"),
 )
@@ -78,6 +80,7 @@ def describe_shared_capabilities(
         "container_options": PEER_CONTAINER_OPTIONS,
         "firewall": capabilities.firewall if capabilities.gateway else (),
         "gpu": capabilities.gpu and limit.gpu_millis > 0,
+        "host_directories": tuple(each for each in capabilities.host_directories if each.peers),
         "host_port_range": (host_ports[0], host_ports[-1]),
     }
     return capabilities.model_copy(update=restrictions)
@@ -180,6 +183,14 @@ def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
         yield Refusal("allocation", "an allocation for anything but a task")
     if is_task_app(spec.app) and is_allocation_name(spec.name):
         yield Refusal("name", "a task with the name of an allocation")
+    if len(spec.mounts) + len(spec.host_mounts) > _MAX_VOLUMES:
+        yield Refusal("mounts", f"more than {_MAX_VOLUMES} mounts")
+    if (spec.mounts or spec.host_mounts) and spec.workload != "container":
+        yield Refusal("mounts", f"a mount in a {spec.workload}")
+    if spec.host_mounts and not is_task_app(spec.app):
+        yield Refusal("host_mounts", "a host directory for anything but a task")
+    for mount in (each for each in spec.mounts if not VOLUME_KEY.fullmatch(each.key)):
+        yield Refusal("mounts", f"the volume name {mount.key[:100]!r}")
     if spec.epoch > MAX_EPOCH:
         yield Refusal("epoch", f"an epoch above {MAX_EPOCH}")
     if not all(0 <= size <= MAX_NETWORK_SIZE for size in (spec.network_size, *spec.gateway_hosts.values())):

@@ -7,6 +7,7 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import DeviceNeeds
 from iarnet.models.firewall import FirewallRuleKind
 from iarnet.models.resources import Resources
+from iarnet.models.task_volumes import TaskVolume, VolumeStatus
 from iarnet.models.workload import WorkloadType
 
 Capability = (
@@ -40,6 +41,7 @@ class PlacementDemand(Value):
         architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
         requirements: The capabilities that its provider must have.
+        mounts: The mounts of a task or a claim, each with the status of its named volume if that is known.
         homes: The providers that already have its instances.
         peer_refusal: What it asks for that no peer allows, if anything.
         pod_refusal: Why it cannot run on Kubernetes and what to do about it, if so.
@@ -63,6 +65,7 @@ class PlacementDemand(Value):
     architectures: tuple[str, ...] = ()
     container_options: tuple[str, ...] = ()
     requirements: tuple[Requirement, ...] = ()
+    mounts: tuple[tuple[TaskVolume, VolumeStatus | None], ...] = ()
     homes: frozenset[str] = frozenset()
     peer_refusal: str = ""
     pod_refusal: str = ""

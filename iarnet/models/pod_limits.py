@@ -51,8 +51,8 @@ def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
         ("needs the repository's files in the writable volume at {}", "mount them read-only"): [
             volume.path for volume in workload.volumes if volume.seed == "file" or (volume.seed and volume.concurrent)
         ],
-        ("mounts the volume of {}", "bind a resource that is reached over the network"): [
-            mount.resource for mount in getattr(workload, "mounts", ())
+        ("mounts the host directory {}", "copy it into a named volume"): [
+            mount.source for mount in getattr(workload, "host_mounts", ())
         ],
         ("sets the owner of the file {}", "remove its uid and gid"): [
             file.path for file in workload.files if file.uid or file.gid

@@ -11,6 +11,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.scheduler import ProviderAttributes, StrictAttributes
 from iarnet.models.sharing import split_remote_id
+from iarnet.models.task_volumes import MAX_HOST_DIRECTORIES, HostDirectory
 from iarnet.models.workload import WorkloadType
 
 ProviderType = Literal["docker", "kubernetes", "process", "qemu", "vm", "peer", "memory"]
@@ -52,6 +53,8 @@ class ProviderCapabilities(Value):
         task_files: It implements `TaskFiles`.
         written_files: It implements `WrittenFiles`.
         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
+        shared_volumes: An instance can mount a volume of another application.
+        host_directories: The directories of its machine that tasks and claims may mount.
         usage: It measures the CPU and memory usage of instances.
         publish_ports: It implements `HostPorts`.
         image_store: It implements `ImageStore`.
@@ -81,6 +84,8 @@ class ProviderCapabilities(Value):
     written_files: bool = False
     task_idle_timeout_s: float = 0.0
     volumes: bool = True
+    shared_volumes: bool = True
+    host_directories: tuple[HostDirectory, ...] = Field(default=(), max_length=MAX_HOST_DIRECTORIES)
     publish_ports: bool = True
     gpu: bool = False
     logs: bool = True

@@ -25,6 +25,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task_container import TaskContainerOptions, compute_pids_limit
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
+from iarnet.models.task_volumes import MAX_TASK_VOLUMES, TaskVolume, require_separate_paths
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
 from iarnet.models.workload import WorkloadType, build_job_instance_name, build_task_instance_name
 
@@ -93,6 +94,7 @@ class TaskSpec(Value):
         options: Further options of a container.
         vm: Options of a virtual machine.
         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
+        volumes: The named volumes and host directories that a container mounts.
         devices: Which GPUs it accepts, and the other devices that it needs.
         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
@@ -121,6 +123,7 @@ class TaskSpec(Value):
     options: TaskContainerOptions = TaskContainerOptions()
     vm: VmOptions = VmOptions()
     ports: tuple[ForwardedPort, ...] = Field(default=(), max_length=32)
+    volumes: tuple[TaskVolume, ...] = Field(default=(), max_length=MAX_TASK_VOLUMES)
     resources: TaskResources = TaskResources()
     devices: DeviceNeeds = DeviceNeeds()
     placement: PlacementConstraints = PlacementConstraints()
@@ -164,6 +167,12 @@ class TaskSpec(Value):
             raise ValueError(f"pids_limit can be at most {most} with this much memory")
         return self
 
+    @field_validator("volumes")
+    @classmethod
+    def _require_separate_paths(cls, volumes: tuple[TaskVolume, ...]) -> tuple[TaskVolume, ...]:
+        require_separate_paths(volumes)
+        return volumes
+
     @model_validator(mode="after")
     def _require_applicable_fields(self) -> Self:
         if self.type == "process" and not self.command:
@@ -203,8 +212,19 @@ class TaskSpec(Value):
 
 _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
     "container": ("vm", "ports"),
-    "process": ("image", "entrypoint", "user", "working_dir", "vm", "ports", "shm_bytes", "pids_limit", "options"),
-    "vm": ("entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options"),
+    "process": (
+        "image",
+        "entrypoint",
+        "user",
+        "working_dir",
+        "vm",
+        "ports",
+        "shm_bytes",
+        "pids_limit",
+        "options",
+        "volumes",
+    ),
+    "vm": ("entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options", "volumes"),
 }
 
 
@@ -251,6 +271,7 @@ class TaskAttempt(Value):
     `preemption` and `failed_member`, the ID of another member of its gang,
     say why it has to stop early. `gang_providers` has the provider of each member, by rank.
     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
+    `volume_copies` has the key of the cached copy that it mounts in place of a named volume, by name.
     """
 
     number: int
@@ -274,6 +295,7 @@ class TaskAttempt(Value):
     gang_providers: tuple[str, ...] = ()
     volume: str = ""
     volume_note: str = ""
+    volume_copies: dict[str, str] = {}
 
     @property
     def was_preempted(self) -> bool:

@@ -13,6 +13,7 @@ from iarnet.models.quota import QuotaAccount
 from iarnet.models.resources import Resources
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import Task, TaskSpec
+from iarnet.models.task_volumes import VolumeStatus
 
 
 class ProviderRefusal(NamedTuple):
@@ -59,6 +60,7 @@ class QueueSnapshot(Value):
         deferred: The reason for each queued task that must wait for its turn in a group, by task ID.
         accounts: The quotas of the tasks' projects, and what else counts against them. A missing one has no limits.
         pools: The pools that create machines.
+        volumes: The named volumes that the queued tasks mount, by project and name.
         context: The node's policy, and what else the choice of a provider depends on.
     """
 
@@ -72,4 +74,5 @@ class QueueSnapshot(Value):
     deferred: dict[str, str] = {}
     accounts: dict[str, QuotaAccount] = {}
     pools: tuple[Pool, ...] = ()
+    volumes: dict[str, dict[str, VolumeStatus]] = {}
     context: PlacementContext = PlacementContext()

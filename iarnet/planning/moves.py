@@ -12,6 +12,7 @@ from iarnet.models.move import Move, MovePlan, MoveRequest
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.resource_binding import ResourceBinding
+from iarnet.models.task_volumes import build_mounted_error
 from iarnet.models.volume import VolumeRecord, build_volume_key
 from iarnet.models.volume_helper import HelperVolume
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, is_volume_of
@@ -28,6 +29,7 @@ class MoveState:
         states: All providers, by ID.
         open_moves: The application's moves that are running or have a spare copy.
         bindings: The bindings of the application, and those to it if it is a resource.
+        task_ids: The active tasks and claims that mount it, if it is a named volume.
     """
 
     app: App
@@ -37,6 +39,7 @@ class MoveState:
     states: Mapping[str, ProviderState]
     open_moves: Sequence[Move] = ()
     bindings: Sequence[ResourceBinding] = ()
+    task_ids: Sequence[str] = ()
 
     @property
     def active(self) -> set[str]:
@@ -198,6 +201,8 @@ def _require_target(target: str, state: MoveState, *, may_be_unreachable: bool) 
 
 def _require_no_shared_mounts(names: Collection[str], state: MoveState) -> None:
     """Refuse a volume that several applications mount, because a move can stop only one of them."""
+    if state.task_ids:
+        raise build_mounted_error(state.app.name, state.task_ids)
     for binding in (each for each in state.bindings if each.mount):
         if binding.app != state.app.name or not binding.components or not {*binding.components}.isdisjoint(names):
             raise Conflict(

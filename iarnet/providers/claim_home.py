@@ -3,9 +3,11 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from iarnet.errors import ProviderRefused
 from iarnet.models.component import EnvVar
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.own_volume import FALLBACK_HOME, HOME_VOLUME
+from iarnet.models.task_volumes import is_within
 from iarnet.providers.container_inputs import normalize_path
 
 _ROOT_USERS = ("", "0", "root")
@@ -33,8 +35,15 @@ def mount_home(spec: InstanceSpec, home: str) -> InstanceSpec:
     """Return the spec with its home volume and `HOME` at `home`, or at `FALLBACK_HOME` if that is unusable.
 
     The result has another hash, so it is only for the mounts and the environment.
+
+    Raises:
+        ProviderRefused: Another mount is at or above the home directory.
     """
     home = normalize_path(home) if _is_mountable(home) else FALLBACK_HOME
+    for path in (*(each.path for each in spec.mounts), *(each.path for each in spec.host_mounts)):
+        if is_within(home, path):
+            message = f"The mount at {path} collides with the claim's home directory, {home}."
+            raise ProviderRefused(message, where="volumes", hint=f"Use another path, such as {home}/data.")
     volumes = tuple(v.model_copy(update={"path": home}) if v.name == HOME_VOLUME else v for v in spec.volumes)
     env = (*(each for each in spec.env if each.name != "HOME"), EnvVar(name="HOME", value=home))
     return spec.model_copy(update={"volumes": volumes, "env": env})

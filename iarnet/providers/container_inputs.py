@@ -28,7 +28,8 @@ def list_volume_mounts(spec: InstanceSpec, image_paths: Iterable[str]) -> list[V
     A mount at a parent directory does not count, because the engine would put an anonymous volume on top of it.
     """
     declared = [VolumeMount(build_volume_key(spec.component, v), v.path, v.read_only) for v in spec.volumes]
-    paths = (*(v.path for v in spec.volumes), *(m.path for m in spec.mounts), *spec.container.tmpfs)
+    paths = [*(v.path for v in spec.volumes), *(m.path for m in spec.mounts), *spec.container.tmpfs]
+    paths += [mount.path for mount in spec.host_mounts]
     mounted = {normalize_path(path) for path in paths}
     image = f"{spec.image}@{spec.image_pin.short}" if spec.image_pin else spec.image
     images = {normalize_path(path): image for path in spec.container.code_volumes}

@@ -76,6 +76,7 @@ FAULT_POINTS = MappingProxyType(
         "restart_instance.done": "restarted instance receiving traffic, activity not completed",
         "start_change.done": "healing change started, activity not completed",
         # Running a task.
+        "volume-copy.transferring": "part of a named volume sent to its cached copy",
         "task.assigned": "attempt and lease stored, workflow not notified",
         "task.preempted": "victims marked, none of them stopped",
         "task.started": "instance started, task not marked as running",

@@ -190,7 +190,7 @@ class QueueSimulation:
         states, context, started = dict(self._providers.states), self._providers.context, list[Task]()
         for id, provider_id in members.items():
             task, state = self._tasks[id], self._providers.states[provider_id]
-            demand = build_queued_demand(task)
+            demand = build_queued_demand(task, self._snapshot)
             # The queue plans a peer's provider by its limit. Its last report stands in for the owner's answer.
             if state.info.node_id and (rejection := find_provider_rejection([demand], state)):
                 count = 1 + sum(_get_provider_id(each) == provider_id for each in started)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.explanation import QueueEntry, WaitExplanation
 from iarnet.models.lease import Lease
+from iarnet.models.placement import PlacementDemand
 from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
 from iarnet.models.quota import Quota
@@ -119,15 +120,15 @@ def _find_holders(snapshot: QueueSnapshot, task: Task, replay: PassReplay, ranki
     full = [rejection.provider_id for rejection in ranking.rejections if rejection.filter == "resources"]
     for id in full[:_MAX_TRIED_PROVIDERS]:
         leases = [each for each in (*own, *snapshot.borrowed) if ledgers.get(each.provider_id) == ledgers[id]]
-        if holders := _select_holders(task, replay.placer.get_state(id), leases):
+        if holders := _select_holders(build_queued_demand(task, snapshot), replay.placer.get_state(id), leases):
             options.append((holders, id))
     if options:
         holders, id = min(options, key=lambda option: len(option[0]))
         yield f"{id} has room for it after the end of {format_names([name_victim(each) for each in holders])}."
 
 
-def _select_holders(task: Task, state: ProviderState, leases: Sequence[Lease]) -> list[Lease]:
-    demands, candidates = [build_queued_demand(task)], (Victim(0, (lease,)) for lease in leases)
+def _select_holders(demand: PlacementDemand, state: ProviderState, leases: Sequence[Lease]) -> list[Lease]:
+    demands, candidates = [demand], (Victim(0, (lease,)) for lease in leases)
     found = select_victims(
         candidates, lambda ended: not find_provider_rejection(demands, release_leases(state, ended))
     )

@@ -60,6 +60,7 @@ from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine
 from iarnet.models.task_files import FileSet
 from iarnet.models.task_template import TaskTemplate
+from iarnet.models.task_volumes import VolumeCopy
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.upload import Upload
 from iarnet.models.usage import METRICS, UsageReport
@@ -347,6 +348,14 @@ saved_file_chunks = Table(
     Column("saved_files_id", Text, ForeignKey("saved_files.id", ondelete="CASCADE"), primary_key=True),
     Column("position", Integer, primary_key=True, autoincrement=False),
     Column("data", LargeBinary, nullable=False),
+)
+
+# No foreign key: a record stays until its copy is deleted, which may be long after its volume.
+volume_copies = Table(
+    "volume_copies",
+    metadata,
+    Column("key", Text, primary_key=True),
+    Column("record", JsonDocument(VolumeCopy), nullable=False),
 )
 
 volume_helpers = Table(

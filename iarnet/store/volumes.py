@@ -1,17 +1,19 @@
 """SQL storage of the location of each volume."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 
 from sqlalchemy import Connection, select, update
 
 from iarnet.models.backup import VolumeLocation
+from iarnet.models.task_volumes import VolumeCopy
 from iarnet.models.volume import VolumeRecord
 from iarnet.store.backups import clear_incomplete
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, on_conflict_excluded_columns, select_rows, upsert_row
-from iarnet.store.tables import volumes
+from iarnet.store.tables import volume_copies, volumes
 
 _ALL = select(volumes).order_by(volumes.c.app, volumes.c["key"], volumes.c.provider_id)
+_COPIES = select(volume_copies.c.record).order_by(volume_copies.c["key"])
 _KEY = {"app", "key", "provider_id"}
 _NEWER = volumes.c.epoch < on_conflict_excluded_columns(volumes).epoch
 
@@ -48,6 +50,28 @@ class SqlVolumeRepository:
             clear_incomplete(connection, app, [VolumeLocation(provider_id=provider_id, key=key) for key in keys])
 
         await self._database.write_serializable(work)
+
+    async def save_copy(self, copy: VolumeCopy) -> None:
+        """Upsert the row."""
+        await self._database.write(lambda c: upsert_row(c, volume_copies, {"key": copy.key}, {"record": copy}))
+
+    async def mark_copy_outdated(self, key: str) -> None:
+        """Read and write the row in one transaction."""
+
+        def work(connection: Connection) -> None:
+            if copy := select_rows(connection, _COPIES, key=key).scalar():
+                outdated = copy.model_copy(update={"is_current": False})
+                upsert_row(connection, volume_copies, {"key": key}, {"record": outdated})
+
+        await self._database.write_serializable(work)
+
+    async def delete_copy(self, key: str) -> None:
+        """Delete the row."""
+        await self._database.write(lambda connection: delete_rows(connection, volume_copies, key=key))
+
+    async def list_copies(self) -> Sequence[VolumeCopy]:
+        """Read the rows, ordered by key."""
+        return await self._database.read(lambda connection: connection.execute(_COPIES).scalars().all())
 
     async def list(self, app: str | None = None) -> list[VolumeRecord]:
         """Read the records, ordered by app, key and provider."""

@@ -8,6 +8,8 @@ from iarnet.models.explanation import PlacementDecision
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task
 from iarnet.models.task_queue import TaskAssignment
+from iarnet.models.task_volumes import VolumeStatus
+from iarnet.scheduling.placement.volumes import find_volume_obstacle
 from iarnet.scheduling.queue.allocation_lifecycle import end_overdue_request, fail_without_allocation, has_expired
 from iarnet.scheduling.queue.allocations import find_member_obstacle
 from iarnet.scheduling.queue.task_queue import order_queue
@@ -37,6 +39,7 @@ async def start_members(
     paused: Mapping[str, str],
     max_active: int,
     now: datetime,
+    volumes: Mapping[str, Mapping[str, VolumeStatus]] = {},
 ) -> None:
     """Assign queued members to the providers of their allocations, and store why the others wait.
 
@@ -50,6 +53,7 @@ async def start_members(
         paused: Why providers take no task now, by ID.
         max_active: The most tasks that may be active.
         now: The current time.
+        volumes: The named volumes that the members mount, by project and name.
     """
     providers = {state.info.id: state for state in states}
     allocations = {id: await _find(tasks, id) for id in {task.spec.allocation for task in members} if id}
@@ -66,9 +70,12 @@ async def start_members(
             continue
         is_granted = allocation.state == "running" and not allocation.is_ending
         state = providers.get(allocation.attempts[-1].provider_id) if is_granted else None
+        own = volumes.get(task.project, {})
         if state is None:
             reason = f"Waiting for allocation {allocation.id}, which has no capacity yet."
-        elif obstacle := paused.get(state.info.id) or find_member_obstacle(task.spec, state, task.claim):
+        elif obstacle := find_volume_obstacle(task.spec.volumes, own):
+            reason = f"Waiting for a volume: {obstacle}."
+        elif obstacle := paused.get(state.info.id) or find_member_obstacle(task.spec, state, task.claim, own):
             reason = f"Waiting for {state.info.id}, where its allocation is: {obstacle.removesuffix('.')}."
         elif allocation.id in full:
             reason = _BEHIND_OTHERS

@@ -9,6 +9,7 @@ from iarnet.models.provider import ProviderInfo
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import Task, TaskNotice, TaskSpec
 from iarnet.models.task_files import FileLimits
+from iarnet.providers.base import Provider
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,6 +50,20 @@ class TaskWorkflows(Protocol):
 
     async def list_open(self) -> set[str]:
         """Return the IDs of the running workflows. The newest may be missing."""
+        ...
+
+
+class NamedVolumes(Protocol):
+    """The named volumes that tasks mount. `iarnet.data` has them."""
+
+    async def prepare(self, task: Task, provider: Provider) -> Task:
+        """Return a starting task once its provider has each of its named volumes, or a complete copy. Idempotent.
+
+        Raises:
+            InsufficientCapacity: A volume cannot be used now or here, so the task must wait again.
+            VolumeFull: The provider has no space for a copy.
+            IarnetError: A volume does not exist, or its transfer has failed.
+        """
         ...
 
 

@@ -19,11 +19,13 @@ from iarnet.planning.node_selection import is_provider_stale
 from iarnet.runtime import fault_injection
 from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.scheduling.placement.capacity import add_reservation, group_by_ledger
+from iarnet.scheduling.placement.volumes import add_volume_locations
 from iarnet.scheduling.queue.explanations import explain_placements
 from iarnet.scheduling.queue.fair_share import select_turn_takers
 from iarnet.scheduling.queue.task_lifecycle import begin_attempt
 from iarnet.scheduling.queue.task_queue import QueueDecision, plan_dispatch
 from iarnet.store.base import Clock, Store
+from iarnet.store.named_volumes import load_volume_statuses
 from iarnet.store.placement_context import PlacementContexts
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
@@ -181,6 +183,10 @@ class TaskDispatcher:
         accounts = await self._store.quotas.read_accounts({*projects, *(t.project for t in (*queued, *active))})
         waiting = tuple(task for task in unassigned if task.id not in pending)
         takers = select_turn_takers(waiting, active, accounts, [task for task in unassigned if task.id in pending])
+        volumes = await load_volume_statuses(self._store, waiting, known)
+        context = await self._contexts.load_for_queue(known, active, queued, [*pending.values()])
+        for statuses in volumes.values():
+            context = add_volume_locations(context, statuses)
         return QueueSnapshot(
             queued=waiting,
             active=tuple(active),
@@ -192,7 +198,8 @@ class TaskDispatcher:
             deferred=self.turns.list_deferred(takers, states.values()),
             accounts=accounts,
             pools=tuple(pool for pool in await self._store.pools.list_pools() if pool.cloud),
-            context=await self._contexts.load_for_queue(known, active, queued, [*pending.values()]),
+            volumes=volumes,
+            context=context,
         )
 
     async def _start_members(self, members: Sequence[Task]) -> None:
@@ -201,8 +208,10 @@ class TaskDispatcher:
         states, now = await self._store.providers.list_states(), time.monotonic()
         paused = {id: pause.reason for id, pause in self._pauses.items() if pause.until > now}
         paused |= {refusal.provider_id: refusal.reason for refusal in self._refuse_stale(states)}
-        limit = self._policy.max_concurrent
-        await start_members(self._store.tasks, members, states, paused=paused, max_active=limit, now=self._clock())
+        limit, volumes = self._policy.max_concurrent, await load_volume_statuses(self._store, members, states)
+        await start_members(
+            self._store.tasks, members, states, paused=paused, max_active=limit, now=self._clock(), volumes=volumes
+        )
         self._notices_due.set()
 
     async def _dispatch(self, snapshot: QueueSnapshot, pending: Mapping[str, str]) -> None:

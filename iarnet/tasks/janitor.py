@@ -13,6 +13,7 @@ from iarnet.models.own_volume import OwnVolumeLocation, parse_own_volume_key
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.task import Task
+from iarnet.models.task_volumes import is_copy_key
 from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
@@ -65,6 +66,8 @@ class TaskJanitor:
         busy: set[str | None] = set()
         for each in sorted(objects, key=lambda each: each.kind != "instance"):
             if each.kind == "network" or is_volume_helper(each.name) or each.name in kept:
+                continue
+            if is_copy_key(each.name) and any(x.key == each.name for x in await self._store.volumes.list_copies()):
                 continue
             if not parse_own_volume_key(each.name) and (task := await self._find_user(each, provider.info.id)):
                 busy.add(task.project)

@@ -47,7 +47,9 @@ class TaskLogCollector:
         attempt, redact = task.attempts[-1], await self._create_redactor(task)
         stored = await self._logs.read_tail(task.id, _MAX_LINES_PER_INSTANT)
         offset = stored[-1].offset if stored else 0
-        times = [line.time for line in stored if line.attempt == attempt.number and not line.text.endswith("\r")]
+        # The node's own notes have the time of the assignment, by another clock than the instance's.
+        own = (line for line in stored if line.attempt == attempt.number and line.time != attempt.assigned_at)
+        times = [line.time for line in own if not line.text.endswith("\r")]
         since = max(times, default=None)
         if not times and len(stored) == _MAX_LINES_PER_INSTANT and stored[0].attempt == attempt.number:
             since = stored[0].time  # only progress has been written since long before then

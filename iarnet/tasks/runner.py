@@ -45,7 +45,7 @@ from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocation_holder import AllocationHolder
-from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.base import NamedVolumes, TaskPolicy
 from iarnet.tasks.device_watch import watch_devices
 from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
 from iarnet.tasks.dispatcher import TaskDispatcher
@@ -77,7 +77,7 @@ class TaskRunner:
     """Runs the attempts that are assigned to this node's providers.
 
     `images` has the images that the node built. `prepare_start` applies an application's firewall rules for its jobs.
-    Without a `keeper`, no task gets a volume of its own.
+    Without a `keeper`, no task gets a volume of its own. `copies` prepares the named volumes of attempts.
     """
 
     store: Store
@@ -90,6 +90,7 @@ class TaskRunner:
     clock: Clock
     prepare_start: PrepareStart | None = None
     keeper: OwnVolumeKeeper | None = None
+    copies: NamedVolumes | None = None
 
     def __post_init__(self) -> None:
         self._jobs = JobContainers(self.store, self.secrets, self.prepare_start, self.clock)
@@ -204,6 +205,9 @@ class TaskRunner:
                 await self.secrets.get(name)
 
     async def _start(self, task: Task, provider: Provider) -> Task:
+        if self.copies and task.spec.volumes and not task.attempts[-1].deployed_at:
+            with _report_defect(task):
+                task = await self._await_unless_stopped(task, self.copies.prepare(task, provider))
         attempt = task.attempts[-1]
         is_prepared = attempt.deployed_at or attempt.volume or attempt.volume_note
         if self.keeper and needs_own_volume(task) and not is_prepared:

@@ -24,6 +24,7 @@ from iarnet.scheduling.queue.task_queue import require_possible_fit
 from iarnet.secrets.base import SecretStore, is_reserved_secret, qualify_secret_name
 from iarnet.secrets.credentials import build_unmountable_error
 from iarnet.store.base import Clock, Store
+from iarnet.store.named_volumes import load_volume_statuses, require_named_volume
 from iarnet.tasks.allocations import AllocationService
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.dispatcher import TaskDispatcher
@@ -60,7 +61,7 @@ class TaskService:
         Raises:
             InsufficientCapacity: A task can never fit.
             DependencyCycle: The tasks depend on each other in a cycle.
-            NotFound: A secret, an upload, a pool, a group or a dependency does not exist, or is another project's.
+            NotFound: A secret, volume, upload, pool, group or dependency does not exist, or is another project's.
             InvalidInput: A name is used twice, or a secret is reserved.
             PortTaken: A host port is reserved for the gateway.
             AlreadyExists: The key was used for a different submission.
@@ -83,6 +84,9 @@ class TaskService:
             await self.store.tasks.get(tasks[0].id)  # a repetition succeeds even if the providers have changed
         except NotFound:
             states, pools = await self.store.providers.list_states(), await self.store.pools.list_pools()
+            for name in sorted({each.name for spec in specs for each in spec.volumes if each.name}):
+                await require_named_volume(self.store, tasks[0].project, name)
+            volumes = (await load_volume_statuses(self.store, tasks, states)).get(tasks[0].project, {})
             for spec in specs:
                 await self._require_secrets(spec, tasks[0].project)
                 self._require_gang_slots(spec)
@@ -95,7 +99,7 @@ class TaskService:
                     await self.allocations.check_member(spec, states, tasks[0].claim, tasks[0].project)
                 else:
                     machines = list_possible_machines(pools, spec.count, self.policy.placement.location.region)
-                    require_possible_fit(spec, [*states, *machines], tasks[0].kind, tasks[0].claim)
+                    require_possible_fit(spec, [*states, *machines], tasks[0].kind, tasks[0].claim, volumes=volumes)
             await self.files.check_inputs(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
         self._announce(stored[0])

@@ -13,6 +13,7 @@ from iarnet.monitoring.node_log import logging
 from iarnet.monitoring.node_log.log_buffer import LogBuffer
 from iarnet.providers.builds.pool import BuilderPool
 from iarnet.providers.docker.factory import DockerOptions
+from iarnet.providers.host.private_paths import check_host_directories
 from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.controllers import ControllerRunner
@@ -94,6 +95,7 @@ async def open_local_adapters(
     network = NetworkHandle(will_start=role == "node")
     sources = create_source_store(settings, secrets, settings.workspace_dir, store)
     clusters = NodeClusters(settings, owner, secrets, environment.service_account)
+    check_host_directories(settings, environment.config_files)
     docker = _build_docker_options(settings, store, secrets)
     providers = ProviderRegistry(
         node=settings.node_name, owner=owner, secrets=secrets, docker=docker, factories={"kubernetes": clusters}
@@ -162,6 +164,7 @@ def _build_docker_options(settings: Settings, store: SqlStore, secrets: SecretSt
         supported_models=settings.agent.supported_models,
         datacenter=settings.agent.datacenter,
         devices=settings.devices,
+        host_directories=settings.volumes.host_directories,
         local_labels=settings.docker.labels,
         local_attributes=settings.provider_attributes,
         machine=node_mode.get_machine_id(settings),

@@ -5,6 +5,8 @@ from functools import partial
 from activities.jobs import JobActivities
 from activities.machines import ensure_machine_workflow
 from activities.tasks import TaskActivities
+from iarnet.data.volumes.copies import VolumeCopies
+from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.tasks.claim_controller import ClaimController
 from iarnet.tasks.jobs.service import JobService
 from iarnet.tasks.pool_scaler import PoolScaler
@@ -19,6 +21,12 @@ from workers.wiring.base import Wiring
 def wire_tasks(node: NodeAdapters) -> Wiring:
     """Wire tasks, claims, scheduled jobs and the growth of pools."""
     settings, service, dispatcher = node.settings, node.tasks, node.tasks.dispatcher
+    helpers = VolumeHelpers(node.store, node.providers, node.builder, node.owner, settings.volumes.helper_image)
+    # Copies go before the storage guard stops any workload.
+    min_free_bytes = 2 * settings.system_reserve.storage_bytes
+    copies = VolumeCopies(
+        store=node.store, helpers=helpers, policy=service.policy, clock=node.clock, min_free_bytes=min_free_bytes
+    )
     runner = TaskRunner(
         node.store,
         node.providers,
@@ -30,6 +38,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         node.clock,
         node.firewall.prepare_start,
         keeper=OwnVolumeKeeper(store=node.store),
+        copies=copies,
     )
     tasks, jobs = TaskActivities(service, runner), JobService(service, node.control.standby.require_majority)
     forwarder = ClaimPortForwarder(
@@ -47,6 +56,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
                 *dispatcher.controllers,
                 service.controller,
                 claims.controller,
+                copies.controller,
                 schedules,
                 scaler.controller,
             ]

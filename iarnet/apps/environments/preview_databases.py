@@ -3,7 +3,6 @@
 from datetime import datetime
 
 from iarnet.data.bindings.connections import describe_connection
-from iarnet.data.bindings.status import find_volume_provider
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.errors import Conflict, NotFound
@@ -12,6 +11,7 @@ from iarnet.models.environment import Environment, PreviewDatabase, PreviewOwner
 from iarnet.models.managed_resource import ManagedResource, ResourcePlacement
 from iarnet.models.resource_binding import BindingOptions, ResourceBinding
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import find_volume_provider
 
 
 async def needs_databases(store: Store, app: str) -> bool:

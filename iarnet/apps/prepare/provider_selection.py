@@ -5,7 +5,6 @@ from dataclasses import replace
 from iarnet.apps.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
 from iarnet.apps.prepare.rollouts import RolloutPlanner
 from iarnet.apps.prepare.snapshot import AppStateSnapshot
-from iarnet.data.bindings.status import find_volume_provider
 from iarnet.errors import (
     IarnetError,
     InsufficientCapacity,
@@ -21,6 +20,7 @@ from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.providers.base import ImageCatalog, Providers
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import find_volume_provider
 from iarnet.store.placement_context import PlacementContexts
 
 

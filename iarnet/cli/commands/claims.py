@@ -205,6 +205,7 @@ def _list_facts(claim: Claim) -> Iterator[tuple[str, str]]:
         ("Port", f"{_format_endpoint(each)} on {each.node}. {each.problem}".strip()) for each in status.endpoints
     )
     yield from (("Runs", format_workload(spec.container, None)), ("Limits", format_limits(spec.container)))
+    yield "Volumes", ", ".join(each.describe() for each in spec.container.volumes)
     causes = [each.error.message for each in claim.attempts[:-1] if each.error]
     yield "Restarts", f"{status.restarts}. {causes[-1]}" if causes else ""
     if spec.idle_timeout_s:

@@ -232,6 +232,7 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
         yield "Job", f"{job.name or 'one-off command'} of {job.app}/{job.component}"
     yield from (("Type", spec.type), ("Runs", format_workload(spec, None)), ("Limits", format_limits(spec)))
     yield "Ports", format_ports(task)
+    yield "Volumes", ", ".join(each.describe() for each in spec.volumes)
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"
     yield from (("Retries", str(spec.retries)), ("Priority", str(spec.priority)))
     yield from (("Preemptible", "" if spec.preemptible else "no"), ("Gang", ", ".join(task.gang)))

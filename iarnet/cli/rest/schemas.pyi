@@ -1551,6 +1551,12 @@ class HostCpu(TypedDict):
 
 
 @final
+class HostDirectory(TypedDict):
+    path: str
+    peers: NotRequired[bool]
+
+
+@final
 class HostDisk(TypedDict):
     path: str
     device: str
@@ -1575,6 +1581,12 @@ class HostInterface(TypedDict):
 class HostMemory(TypedDict):
     total_bytes: int
     swap_bytes: int
+
+
+@final
+class HostMount(TypedDict):
+    source: str
+    path: str
 
 
 @final
@@ -2224,6 +2236,8 @@ class ProviderCapabilities(TypedDict):
     written_files: NotRequired[bool]
     task_idle_timeout_s: NotRequired[float]
     volumes: NotRequired[bool]
+    shared_volumes: NotRequired[bool]
+    host_directories: NotRequired[list[HostDirectory]]
     publish_ports: NotRequired[bool]
     gpu: NotRequired[bool]
     logs: NotRequired[bool]
@@ -3475,6 +3489,14 @@ class TaskUpload(TypedDict):
     size_bytes: int
     file_count: int
     expires_at: str
+
+
+@final
+class TaskVolume(TypedDict):
+    name: NotRequired[str | None]
+    host_path: NotRequired[str | None]
+    path: str
+    read_only: NotRequired[bool]
 
 
 @final
@@ -4805,6 +4827,7 @@ class InstanceSpec(TypedDict):
     volumes: NotRequired[list[Volume]]
     image_volumes: NotRequired[ImageVolumes]
     mounts: NotRequired[list[SharedMount]]
+    host_mounts: NotRequired[list[HostMount]]
     resources: NotRequired[Resources]
     memory_burst: NotRequired[bool]
     memory_headroom_bytes: NotRequired[int]
@@ -5561,6 +5584,7 @@ class TaskAttempt(TypedDict):
     gang_providers: NotRequired[list[str]]
     volume: NotRequired[str]
     volume_note: NotRequired[str]
+    volume_copies: NotRequired[dict[str, str]]
 
 
 @final
@@ -5609,6 +5633,7 @@ class TaskSpec(TypedDict):
     options: NotRequired[TaskContainerOptions]
     vm: NotRequired[VmOptions]
     ports: NotRequired[list[ForwardedPort]]
+    volumes: NotRequired[list[TaskVolume]]
     resources: NotRequired[TaskResources]
     devices: NotRequired[DeviceNeeds]
     placement: NotRequired[PlacementConstraints]

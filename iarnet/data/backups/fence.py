@@ -4,18 +4,8 @@ It is part of the restore's record, so it outlasts the workflow, later changes a
 """
 
 from iarnet.errors import Conflict
-from iarnet.models.backup import Restore, VolumeLocation
 from iarnet.store.base import Store
-
-
-async def list_incomplete(store: Store, app: str) -> dict[VolumeLocation, Restore]:
-    """Return an application's partly overwritten volumes, each with the first restore that left it so."""
-    found: dict[VolumeLocation, Restore] = {}
-    repaired: set[VolumeLocation] = set()
-    for restore in await store.backups.list_restores(app=app, is_open=True):
-        found |= {volume: restore for volume in restore.incomplete_volumes if volume not in repaired}
-        repaired.update(restore.replaced_volumes)
-    return found
+from iarnet.store.named_volumes import list_incomplete
 
 
 async def is_fenced(store: Store, app: str, instance: str) -> bool:

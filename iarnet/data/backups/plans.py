@@ -16,6 +16,7 @@ from iarnet.models.backup import (
 )
 from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import require_unmounted
 
 
 async def build_backup(store: Store, request: BackupRequest, *, run_id: str, actor: str, now: datetime) -> Backup:
@@ -57,7 +58,7 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
 
     Raises:
         NotFound: The application's project has no such backup, or no such target for the safety backup.
-        Conflict: The backup is incomplete, or running applications mount the resource.
+        Conflict: The backup is incomplete, or running applications or tasks mount the resource.
         InvalidInput: The resource has another type, or none that holds data.
     """
     backup = await store.backups.get(request.backup_id)
@@ -73,6 +74,7 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
     if resource.kind != "template" or (backup.resource and backup.resource.type != resource.type):
         hint = "Restore it under a new name, with --as."
         raise InvalidInput(f"The backup does not fit the type of {request.app}.", where=request.app, hint=hint)
+    await require_unmounted(store, request.app)
     for binding in await store.resource_bindings.list_bindings(resource=request.app):
         if binding.mount and await store.instances.list(app=binding.app):
             hint = f"Stop it with `iarnet apps stop {binding.app}`, and start it again after the restore."

@@ -4,13 +4,14 @@ from contextlib import suppress
 from datetime import datetime
 
 from iarnet.data.backups.bound_resources import list_resource_backups
-from iarnet.data.backups.fence import describe_incomplete, list_incomplete
+from iarnet.data.backups.fence import describe_incomplete
 from iarnet.data.backups.verification import apply_checks
 from iarnet.errors import BackupError, Cancelled, NotFound, StaleEpoch
 from iarnet.models.app import AppEvent
 from iarnet.models.backup import Backup, BackupStatus, Restore
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import list_incomplete
 
 # `temporal activity complete` ends an activity without running it, so success is judged from the store.
 _SKIPPED_STEP = DeploymentFailure(

@@ -5,7 +5,6 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 
 from iarnet.data.backups.dumps import load_dump
-from iarnet.data.backups.fence import list_incomplete
 from iarnet.data.backups.inventory import DataInstance, list_users, load_data_instances, map_volume_paths
 from iarnet.data.backups.restic import ResticRepository
 from iarnet.data.backups.restore_plan import list_safety_targets
@@ -37,6 +36,7 @@ from iarnet.providers.capabilities import deliver_image, get_image_store, list_s
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import list_incomplete
 from iarnet.traffic.firewall.controller import FirewallController
 
 

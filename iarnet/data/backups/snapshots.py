@@ -23,6 +23,7 @@ from iarnet.models.volume_helper import HelperVolume, VolumeHelper, is_volume_he
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import find_mount, list_volume_users
 
 # After a longer live pass, a second one takes over what has changed meanwhile.
 _LONG_PASS_S = 10.0
@@ -144,6 +145,10 @@ class Snapshotter:
                 spec = await self.store.instances.get_spec(each.name)
                 if not spec or any(m.resource == app and m.key in keys and not m.read_only for m in spec.mounts):
                     writers.append(each)
+        for task in await list_volume_users(self.store, app):
+            attempt, mount = task.attempts[-1], find_mount(task, app)
+            if mount and not mount.read_only and attempt.provider_id == snapshot.provider_id:
+                writers += filter(None, [await provider.inspect(attempt.instance)])
         return [each for each in writers if each.state == "running" and not is_volume_helper(each.name)]
 
     async def _write_archives(

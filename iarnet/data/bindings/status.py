@@ -7,8 +7,6 @@ from pydantic import Field
 from iarnet.models.app import App
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.resource_binding import ResourceBinding
-from iarnet.models.resource_type import RESOURCE_COMPONENT
-from iarnet.planning.data_location import find_data_locations
 from iarnet.store.base import Store
 from iarnet.traffic.firewall.status import load_app_firewall
 
@@ -59,17 +57,6 @@ async def is_running(store: Store, app: App) -> bool:
     if not app.revision or app.status == "stopped":
         return False
     return app.status != "failed" or bool(await store.instances.list(app=app.name))
-
-
-async def find_volume_provider(store: Store, resource: str) -> str | None:
-    """Return the ID of the provider that has the current data of a resource, or None if it has none."""
-    app = await store.apps.get(resource)
-    revision = await store.revisions.get(resource, app.revision)
-    if revision is None or (component := revision.get_component(RESOURCE_COMPONENT)) is None:
-        return None
-    records, instances = await store.volumes.list(resource), await store.instances.list(app=resource)
-    found = find_data_locations(component, records, instances, {each.provider_id for each in instances})
-    return found[0].provider_id if found else None
 
 
 async def _evaluate(

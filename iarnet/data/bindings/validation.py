@@ -10,7 +10,7 @@ from iarnet.analysis.service.cache import find_analysis
 from iarnet.data.bindings.connections import describe_connection
 from iarnet.data.bindings.replacement import require_compatible
 from iarnet.data.bindings.revisions import apply_bindings, select_components
-from iarnet.data.bindings.status import find_volume_provider, is_running
+from iarnet.data.bindings.status import is_running
 from iarnet.data.resource_types.catalog import find_type_by_image
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import AlreadyExists, ConfirmationRequired, Conflict, InvalidComponent, InvalidInput
@@ -28,6 +28,7 @@ from iarnet.models.variables import format_variable_key, get_analysis_variables
 from iarnet.planning.data_location import is_volume_of
 from iarnet.planning.desired_state import scope_component_to_app
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import find_volume_provider
 
 
 async def build_binding(
@@ -156,11 +157,11 @@ async def check_path(store: Store, binding: ResourceBinding, resource: ManagedRe
     if binding.mount:
         id = await find_volume_provider(store, name)
         info = next((state.info for state in await store.providers.list_states() if state.info.id == id), None)
-        if info is None or info.node_id or info.capabilities.native_services:
+        if info is None or info.capabilities.native_services:
             raise Conflict(
                 f"Other applications cannot mount the volume of {name}: it is {f'on {id}' if id else 'missing'}.",
                 where=name,
-                hint="Create the resource on a local or remote Docker engine, not on a peer or on Kubernetes.",
+                hint="Create the resource on a Docker engine or a peer, not on Kubernetes.",
             )
 
 

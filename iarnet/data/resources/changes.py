@@ -11,6 +11,7 @@ from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.resource_changes import ResourceDeployment
 from iarnet.models.resource_type import VERSION_SETTING, ResourceType
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import require_unneeded
 
 
 async def plan_deployment(
@@ -54,11 +55,12 @@ async def require_no_clients(store: Store, name: str) -> None:
 
 
 async def check_deletion(store: Store, catalog: ResourceCatalog, resource: ManagedResource, keep_data: bool) -> None:
-    """Raise `Conflict` if a resource is bound, or `InvalidInput` if its data is to be deleted and cannot be."""
+    """Raise `Conflict` if a resource is in use, or `InvalidInput` if its data is to be deleted and cannot be."""
     name = resource.name
     if apps := [binding.app for binding in await store.resource_bindings.list_bindings(resource=name)]:
         hint = f"Unbind it first: `iarnet resources unbind -a {apps[0]} {name}`."
         raise Conflict(f"Resource {name} is bound to {', '.join(apps)}.", where=name, hint=hint)
+    await require_unneeded(store, resource)
     if keep_data or resource.kind == "template":
         return
     if resource.kind != "plugin" or not hasattr(catalog.get_plugin_of(resource), "delete"):

@@ -35,6 +35,7 @@ from iarnet.providers.capabilities import get_image_store, list_spec_volume_path
 from iarnet.providers.container_inputs import list_volume_mounts
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
+from iarnet.store.named_volumes import list_volume_users, require_unmounted
 
 _MAX_LIVE_PASSES = 3
 # A pass that sends less takes hardly longer than reading the data, so another one would not leave less to do.
@@ -63,6 +64,7 @@ async def load_move_state(store: Store, name: str) -> MoveState:
             *await store.resource_bindings.list_bindings(app=name),
             *await store.resource_bindings.list_bindings(resource=name),
         ],
+        task_ids=[task.id for task in await list_volume_users(store, name)],
     )
 
 
@@ -97,6 +99,7 @@ class VolumeMover:
         )
         if move.status != "running":  # an earlier attempt has recorded its refusal
             raise Conflict(f"Move {id} has ended.", where=id, hint=f"See `iarnet volumes moves ls {move.app}`.")
+        await require_unmounted(self._store, move.app)  # a task that starts from now on sees the move
         await self._allow_target(state, plan, move)
         fault_injection.crash_if_fault_armed("move.opened")
         # The API may have recorded it first, without the application's lock.

@@ -137,6 +137,9 @@ class MemberScope:
         self.refuse(find_spec_refusal(spec), spec.component)
         if spec.workload not in self.partition.shared.info.capabilities.workloads:
             self.refuse(Refusal("workload", f"a {spec.workload} on {self.scope.provider_id}"), spec.component)
+        # An adopter shares its scope with the origin, and no adopted application mounts another's volume.
+        if any(self._as_adopter or self.find_control_refusal(mount.resource) for mount in spec.mounts):
+            self.refuse(Refusal("mounts", "a volume of an application that another node controls"), spec.component)
         for port in spec.ports:
             if port.host_port:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)

@@ -9,7 +9,7 @@ from iarnet.providers.docker_engine.raw_requests import send_engine_request
 
 
 def measure_container(client: docker.APIClient, container: dict[str, Any]) -> int:
-    """Return the bytes in the writable layer and the volumes of the container with this `docker inspect` data.
+    """Return the bytes in the writable layer and the own volumes of a container, given its `docker inspect` data.
 
     The engine can only measure all of its volumes at once, so that is requested only if the container has one.
 
@@ -17,7 +17,10 @@ def measure_container(client: docker.APIClient, container: dict[str, Any]) -> in
         ProviderError: The engine could not determine a size.
     """
     sizes = [measure_layer(client, container["Id"])]
-    if names := {mount["Name"] for mount in container["Mounts"] or () if mount["Type"] == "volume"}:
+    # Only the mounts of `InstanceSpec.mounts` have this option.
+    requested = container["HostConfig"].get("Mounts") or ()
+    shared = {mount["Source"] for mount in requested if (mount.get("VolumeOptions") or {}).get("NoCopy")}
+    if names := {mount["Name"] for mount in container["Mounts"] or () if mount["Type"] == "volume"} - shared:
         volumes = send_engine_request(client, "GET", "/system/df", params={"type": "volume"}).json()["Volumes"]
         sizes += [volume["UsageData"]["Size"] for volume in volumes or () if volume["Name"] in names]
     if min(sizes) < 0:

@@ -13,10 +13,12 @@ from iarnet.errors import InvalidInput
 from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegistration
 from iarnet.models.scheduler import ProviderAttributes
+from iarnet.models.task_volumes import HostDirectory
 from iarnet.providers.base import SecretReader
 from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker.addresses import EndpointLookup, list_no_endpoints
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
+from iarnet.providers.docker.host_directories import HostDirectories
 from iarnet.providers.docker.machine import MachineProvider
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.docker_engine.connection import DockerEngineConnection, TlsFiles
@@ -70,6 +72,8 @@ class DockerOptions:
     """Labels of the local engine."""
     devices: tuple[DeviceSettings, ...] = ()
     """The configured devices of this machine."""
+    host_directories: tuple[HostDirectory, ...] = ()
+    """The directories of this machine that tasks may mount."""
 
 
 class DockerProviderFactory:
@@ -92,7 +96,9 @@ class DockerProviderFactory:
         host_network = self._options.host_network
         connection = DockerEngineConnection(url, host_network=host_network)
         devices = DeviceInventory(self._options.devices) if urlsplit(url).scheme == "unix" else None
-        return self._create(labeled, connection, None if host_network else self._options.gateway_image, devices)
+        directories = HostDirectories(self._options.host_directories) if urlsplit(url).scheme == "unix" else None
+        gateway_image = None if host_network else self._options.gateway_image
+        return self._create(labeled, connection, gateway_image, devices, directories)
 
     async def create_registered(
         self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
@@ -148,6 +154,7 @@ class DockerProviderFactory:
         connection: DockerEngineConnection,
         gateway_image: GatewayImage | None = None,
         devices: DeviceInventory | None = None,
+        directories: HostDirectories | None = None,
     ) -> DockerProvider:
         return (MachineProvider if info.type == "vm" else DockerProvider)(
             info.model_copy(
@@ -170,6 +177,7 @@ class DockerProviderFactory:
             route_image=self._options.gateway_image.image if self._options.gateway_image else DEFAULT_BASE_IMAGE,
             egress=self._options.egress,
             devices=devices,
+            directories=directories,
             list_endpoints=self._options.list_endpoints,
         )
 

@@ -68,6 +68,7 @@ from iarnet.providers.docker.gateway_container import (
     GatewayImage,
     build_gateway_image,
 )
+from iarnet.providers.docker.host_directories import HostDirectories
 from iarnet.providers.docker.image_removal import ImageRemover
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
@@ -133,6 +134,7 @@ class DockerProvider:
         egress: The metadata addresses that instances may reach.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         devices: The devices of the engine's machine, if any are known.
+        directories: The directories of this machine that tasks may mount, if the engine runs on it.
         list_endpoints: Returns the addresses that the gateway sends traffic to, which no new container gets.
         clock: Returns the Unix time in seconds.
     """
@@ -155,6 +157,7 @@ class DockerProvider:
         egress: EgressSettings = DEFAULT_EGRESS,
         image_policy: ImagePolicy | None = None,
         devices: DeviceInventory | None = None,
+        directories: HostDirectories | None = None,
         list_endpoints: EndpointLookup = list_no_endpoints,
         clock: Callable[[], float] = time.time,
     ) -> None:
@@ -203,6 +206,7 @@ class DockerProvider:
         self._sampler = UsageSampler(self._slow_engine)
         self._storage = EngineStorage(self._slow_engine, route_image)
         self._storage_sizes: dict[str, dict[str, int]] = {}
+        self._directories = directories or HostDirectories()
         self._devices = EngineDevices(self._engine, devices, info.id)
 
     async def capacity(self) -> Capacity:
@@ -530,7 +534,9 @@ class DockerProvider:
         if detected:
             with suppress(IarnetError):  # the next check tries again
                 await self._freezer.thaw_abandoned()
-            detected["capabilities"] = self._devices.adjust_capabilities(detected["capabilities"])
+            offers = {"host_directories": self._directories.offered}
+            capabilities = detected["capabilities"].model_copy(update=offers)
+            detected["capabilities"] = self._devices.adjust_capabilities(capabilities)
         self.info = self.info.model_copy(update=detected)
         return health
 
@@ -549,6 +555,7 @@ class DockerProvider:
             route_image=self._route_image,
             egress=self._egress.for_borrowers,
             image_policy=images,
+            directories=self._directories.for_borrowers(),
             list_endpoints=self._list_endpoints,
             clock=self._clock,
         )
@@ -643,6 +650,7 @@ class DockerProvider:
 
     async def _create(self, spec: InstanceSpec) -> Instance:
         access = await self._devices.build_access(spec)
+        binds = [await asyncio.to_thread(self._directories.build_mount, m, self.info.id) for m in spec.host_mounts]
         image = await self._require_image(spec)
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
@@ -673,6 +681,7 @@ class DockerProvider:
             volume_names=await self._volumes.find_names(spec, mounts),
         ) | clamp_image_health_check(image)
         body["HostConfig"] |= access.host_config
+        body["HostConfig"]["Mounts"] += binds
         if self.borrowed_images:
             body["Image"] = self.borrowed_images.get_tag(spec.image_reference)
             body["Labels"][IMAGE_LABEL] = spec.image

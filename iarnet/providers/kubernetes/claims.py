@@ -90,6 +90,21 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount,
         await cluster.client.patch(kinds.PERSISTENT_VOLUME_CLAIM, namespace, name, changes)
 
 
+async def require_shared_claims(cluster: Cluster, spec: InstanceSpec) -> None:
+    """Raise `VolumeUnavailable` unless the instance's namespace has the claim of each of `spec.mounts`."""
+    names, namespace = cluster.names, cluster.names.namespace(spec.app)
+    for mount in spec.mounts:
+        name = names.claim(mount.resource, mount.key)
+        claim = await cluster.get_owned(kinds.PERSISTENT_VOLUME_CLAIM, namespace, name)
+        if claim is None or is_terminating(claim) or not names.belongs_to(claim, mount.resource):
+            raise VolumeUnavailable(
+                f"The volume of {mount.resource} is not in the namespace {namespace}.",
+                where=f"provider {cluster.provider_id}",
+                component=spec.component,
+                hint="A pod can mount only the claims of its own namespace. Use a Docker provider.",
+            )
+
+
 async def remove_claim(view: WorkloadView, claim: Object) -> None:
     """Delete a claim with its data, and wait until it is gone. Raises `Conflict` if it is in use."""
     cluster, metadata, key = view.cluster, claim["metadata"], get_volume_key(claim)

@@ -12,7 +12,7 @@ from iarnet.providers.claim_home import find_home, has_home_volume, mount_home
 from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.admission import NamespacePolicy, adapt_pod, read_policy
-from iarnet.providers.kubernetes.claims import ensure_claim, find_claim_user, list_claim_mounts
+from iarnet.providers.kubernetes.claims import ensure_claim, find_claim_user, list_claim_mounts, require_shared_claims
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_terminating
 from iarnet.providers.kubernetes.controllers import (
     CONTROLLER_KINDS,
@@ -29,7 +29,7 @@ from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_data import PodData, resolve_pod_data
 from iarnet.providers.kubernetes.pod_network import add_pod_networking
 from iarnet.providers.kubernetes.pod_security import find_unprivileged_user, is_unprivileged, restrict_spec
-from iarnet.providers.kubernetes.pod_template import build_pod_template
+from iarnet.providers.kubernetes.pod_template import add_shared_mounts, build_pod_template
 from iarnet.providers.kubernetes.task_files import add_file_containers
 from iarnet.providers.kubernetes.traffic_manifests import build_task_policy
 from iarnet.providers.kubernetes.workloads import WorkloadView
@@ -55,6 +55,7 @@ async def create_workload(
     # The container runtime provides the volumes that the image of a task declares.
     image_paths = () if is_task_app(spec.app) else image.volume_paths
     mounts = await list_claim_mounts(cluster, _place_home(spec, image), image_paths)
+    await require_shared_claims(cluster, spec)
     data = await _resolve_data(cluster, spec, image, secrets)
     policy = await read_policy(cluster, spec)
     admitted = await _select_user(cluster, spec, image, mounts, policy)
@@ -64,6 +65,7 @@ async def create_workload(
     if policy.is_restricted:  # the kubelet checks the user of an image that this node cannot read
         template["spec"]["containers"][0]["securityContext"]["runAsNonRoot"] = True
     add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
+    add_shared_mounts(template, spec, names)
     if spec.task_files:
         add_file_containers(template, cluster.options.task_files_image)
     adapt_pod(template["spec"], cluster.options, policy.limits, spec)

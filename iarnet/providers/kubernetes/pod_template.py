@@ -94,7 +94,7 @@ def build_pod_template(
         "automountServiceAccountToken": False,
         # The sandbox's process becomes PID 1, which reaps zombies and leaves the program its default signal handlers.
         "shareProcessNamespace": spec.container.init,
-        "securityContext": _build_pod_security(spec, has_claims=bool(claims)),
+        "securityContext": _build_pod_security(spec, has_claims=bool(claims or spec.mounts)),
         "runtimeClassName": spec.container.runtime,
         "hostAliases": [{"ip": ip, "hostnames": [host]} for host, ip in spec.container.extra_hosts.items()],
         "dnsConfig": _build_dns_config(spec),
@@ -114,6 +114,27 @@ def build_pod_template(
         "annotations": {NAME_ANNOTATION: spec.name} | user_labels | _build_bandwidth_annotations(spec),
     }
     return {"metadata": metadata, "spec": _omit_empty(pod)}
+
+
+def add_shared_mounts(template: Object, spec: InstanceSpec, names: KubernetesNames) -> None:
+    """Mount the claims of `spec.mounts` in a pod template, in place, on the node where they are attached."""
+    pod = template["spec"]
+    for index, mount in enumerate(spec.mounts):
+        name, label = f"shared-{index}", {names.volume_label(mount.resource, mount.key): "mounted"}
+        claim = {"claimName": names.claim(mount.resource, mount.key)}
+        pod.setdefault("volumes", []).append({"name": name, "persistentVolumeClaim": claim})
+        pod["containers"][0].setdefault("volumeMounts", []).append(
+            {"name": name, "mountPath": mount.path, "subPath": VOLUME_DIRECTORY, "readOnly": mount.read_only}
+        )
+        template["metadata"]["labels"] |= label
+        term = {"labelSelector": {"matchLabels": label}, "topologyKey": _HOST_TOPOLOGY}
+        affinity = pod.setdefault("affinity", {}).setdefault("podAffinity", {})
+        # As in `_build_affinity`, only one term can be required.
+        if index == 0:
+            affinity["requiredDuringSchedulingIgnoredDuringExecution"] = [term]
+        else:
+            preferred = affinity.setdefault("preferredDuringSchedulingIgnoredDuringExecution", [])
+            preferred.append({"weight": 100, "podAffinityTerm": term})
 
 
 def check_supported(spec: InstanceSpec) -> None:

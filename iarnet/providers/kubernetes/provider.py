@@ -113,6 +113,7 @@ class KubernetesProvider(NativeServicesMixin):
     ) -> None:
         features = {**describe_networking(options), "image_delivery": images.delivery}
         features |= {"tunnels": gateway_architecture is not None, "task_idle_timeout_s": options.task_idle_timeout}
+        features |= {"shared_volumes": bool(options.shared_namespace)}
         self.info = info.model_copy(update={"capabilities": CAPABILITIES.model_copy(update=features)})
         self.cluster = Cluster(client, owner, options, egress)
         """What the provider shares with its gateway."""

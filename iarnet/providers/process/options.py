@@ -1,20 +1,16 @@
 """The options of the process provider, derived from the node's settings."""
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-
-from pydantic import BaseModel
 
 from iarnet.config.settings import Settings
 from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.resources import MIB
-from iarnet.providers.docker.factory import default_docker_sockets
-from iarnet.providers.kubernetes.credentials import SERVICE_ACCOUNT_DIRECTORY
+from iarnet.providers.host.private_paths import list_private_paths
 
 _ROOT_WORK_DIR = Path("/var/lib/iarnet-tasks")
-_CREDENTIAL_SETTINGS = ("key_file", "token_file", "kubeconfig")
 
 
 @dataclass(frozen=True)
@@ -39,14 +35,9 @@ class ProcessOptions:
 def build_process_options(settings: Settings, config_files: Sequence[Path]) -> ProcessOptions:
     """Return the options of a node whose settings were read from `config_files`."""
     process = settings.tasks.process
-    urls = (settings.docker.host, *default_docker_sockets(Path.home(), os.getuid()))
-    private_paths = [settings.data_dir, settings.workspace_dir, *config_files, *_list_credential_files(settings)]
-    private_paths += [Path(url.removeprefix("unix://")) for url in urls if url.startswith("unix://")]
-    if not settings.shares_store:
-        private_paths.append(Path(settings.database_url.partition(":///")[2].partition("?")[0] or settings.data_dir))
     return ProcessOptions(
         work_dir=process.work_dir or (_ROOT_WORK_DIR if os.geteuid() == 0 else settings.data_dir / "process-files"),
-        private_paths=tuple(path.absolute() for path in (*private_paths, SERVICE_ACCOUNT_DIRECTORY)),
+        private_paths=list_private_paths(settings, config_files),
         read_only_paths=tuple(path.absolute() for path in process.read_only_paths),
         bubblewrap=process.bubblewrap,
         has_network=process.network,
@@ -54,11 +45,3 @@ def build_process_options(settings: Settings, config_files: Sequence[Path]) -> P
         max_processes=process.max_processes,
         log_bytes=settings.tasks.max_log_bytes,
     )
-
-
-def _list_credential_files(section: BaseModel) -> Iterator[Path]:
-    for name, value in section:
-        if isinstance(value, BaseModel):
-            yield from _list_credential_files(value)
-        elif isinstance(value, Path) and name.endswith(_CREDENTIAL_SETTINGS):
-            yield value

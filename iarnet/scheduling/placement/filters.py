@@ -17,6 +17,7 @@ from iarnet.scheduling.placement.capacity import (
 )
 from iarnet.scheduling.placement.devices import describe_device_shortage
 from iarnet.scheduling.placement.pools import filter_by_pool
+from iarnet.scheduling.placement.volumes import filter_by_volumes
 
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
 
@@ -258,6 +259,7 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("status", filter_by_status),
     ("pinned", filter_by_pinned_provider),
     ("provider", filter_by_provider_id),
+    ("volumes", filter_by_volumes),
     ("pool", filter_by_pool),
     ("group", filter_by_group),
     ("region", filter_by_region),

@@ -1,5 +1,7 @@
 """Checks for the members of an allocation: the tasks and claims that run in its capacity."""
 
+from collections.abc import Mapping
+
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.devices import GPU, WHOLE_DEVICE_MILLIS, DeviceNeeds
@@ -7,13 +9,16 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskSpec
+from iarnet.models.task_volumes import VolumeStatus
 from iarnet.scheduling.placement.filters import find_provider_rejection, without_cordon
 from iarnet.scheduling.queue.task_queue import build_task_demand
 
 
-def find_member_obstacle(spec: TaskSpec, state: ProviderState, claim: ClaimState | None = None) -> str:
+def find_member_obstacle(
+    spec: TaskSpec, state: ProviderState, claim: ClaimState | None = None, volumes: Mapping[str, VolumeStatus] = {}
+) -> str:
     """Return why a member cannot run on its allocation's provider, or "". The ledger checks the capacity."""
-    demand = build_task_demand(spec, claim=claim)
+    demand = build_task_demand(spec, claim=claim, volumes=volumes)
     demand = demand.model_copy(update={"resources": Resources(), "devices": DeviceNeeds()})
     rejection = find_provider_rejection([demand], without_cordon(state))
     return rejection.reason if rejection else ""

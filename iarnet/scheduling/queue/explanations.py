@@ -41,9 +41,10 @@ def explain_placements(snapshot: QueueSnapshot, decisions: Sequence[QueueDecisio
     return explained
 
 
-def build_queued_demand(task: Task) -> PlacementDemand:
+def build_queued_demand(task: Task, snapshot: QueueSnapshot) -> PlacementDemand:
     """Return the demand with which the queue places a row."""
-    return build_task_demand(task.spec, build_array_name(task), task.claim, task.project)
+    volumes = snapshot.volumes.get(task.project, {})
+    return build_task_demand(task.spec, build_array_name(task), task.claim, task.project, volumes)
 
 
 class PassReplay:
@@ -65,19 +66,19 @@ class PassReplay:
     def apply(self, decision: QueueDecision) -> None:
         """Book the provider of a task that starts, or note those that it keeps later tasks off."""
         if decision.provider_id:
-            demand = build_queued_demand(self._tasks[decision.task_id])
+            demand = build_queued_demand(self._tasks[decision.task_id], self._snapshot)
             self.placer.reserve(demand, decision.provider_id, name=decision.task_id)
         for provider_id in decision.held:
             self._holders.setdefault(provider_id, decision.task_id)
 
     def rank(self, task: Task) -> Ranking:
         """Rank all providers for a task. Those that the queue withholds from it count as rejected."""
-        return _withhold(self.placer.rank(build_queued_demand(task)), self._list_withheld(task))
+        return _withhold(self.placer.rank(build_queued_demand(task, self._snapshot)), self._list_withheld(task))
 
     def explain_choice(self, decision: QueueDecision) -> PlacementDecision:
         """Explain the next decision, which starts a task."""
         task, chosen = self._tasks[decision.task_id], decision.provider_id
-        demand, withheld = build_queued_demand(task), self._list_withheld(task)
+        demand, withheld = build_queued_demand(task, self._snapshot), self._list_withheld(task)
         withheld.pop(chosen, None)
         best: list[str] = []
         while len(best) < MAX_STORED_PROVIDERS and (id := self.placer.choose(demand, frozenset((*withheld, *best)))):

@@ -4,7 +4,7 @@ import re
 from datetime import datetime, timedelta
 
 from iarnet.models.allocation import build_allocation_name
-from iarnet.models.component import TASK_CAPABILITIES, EnvVar, Volume
+from iarnet.models.component import TASK_CAPABILITIES, EnvVar, SharedMount, Volume
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
@@ -29,6 +29,7 @@ from iarnet.models.task import (
     TaskOutputs,
     TaskSpec,
 )
+from iarnet.models.task_volumes import NAMED_VOLUME_KEY, HostMount
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.secrets.base import qualify_secret_name
 
@@ -270,6 +271,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
             *(EnvVar(name=name, secret=secret) for name, secret in list_task_secrets(task).items()),
         ),
         resources=spec.resources.to_resources(),
+        mounts=_list_volume_mounts(task),
+        host_mounts=tuple(HostMount(source=v.host_path, path=v.path) for v in spec.volumes if v.host_path),
         device_needs=spec.devices,
         devices=attempt.devices,
         volumes=_build_own_volumes(task),
@@ -310,6 +313,20 @@ def _build_own_volumes(task: Task) -> tuple[Volume, ...]:
 def _list_capabilities(spec: TaskSpec) -> tuple[str, ...]:
     dropped = {name.upper().removeprefix("CAP_") for name in spec.options.cap_drop}
     return () if spec.type != "container" or "ALL" in dropped else tuple(sorted(TASK_CAPABILITIES - dropped))
+
+
+def _list_volume_mounts(task: Task) -> tuple[SharedMount, ...]:
+    copies = task.attempts[-1].volume_copies
+    return tuple(
+        SharedMount(
+            resource=TASK_APP if each.name in copies else each.name,
+            key=copies.get(each.name, NAMED_VOLUME_KEY),
+            path=each.path,
+            read_only=each.read_only,
+        )
+        for each in task.spec.volumes
+        if each.name
+    )
 
 
 def _build_gang_variables(task: Task) -> dict[str, str]:

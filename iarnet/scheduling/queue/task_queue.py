@@ -17,6 +17,7 @@ from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskAttempt, TaskKind, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
+from iarnet.models.task_volumes import VolumeStatus
 from iarnet.scheduling.placement.affinity import build_array_name, qualify_terms
 from iarnet.scheduling.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.scheduling.placement.devices import describe_device_shortage, mark_used, release_devices
@@ -24,6 +25,7 @@ from iarnet.scheduling.placement.filters import find_provider_rejection, without
 from iarnet.scheduling.placement.machines import describe_pool_growth
 from iarnet.scheduling.placement.placer import Booking, Placer
 from iarnet.scheduling.placement.provider_ranks import Ranking, rank_providers
+from iarnet.scheduling.placement.volumes import find_volume_obstacle, list_preferred_data
 from iarnet.scheduling.queue.fair_share import FairOrder, QuotaGate, group_units
 from iarnet.scheduling.queue.preemption import PreemptionPlanner
 
@@ -61,13 +63,22 @@ def order_queue(tasks: Sequence[Task]) -> list[Task]:
 
 
 def build_task_demand(
-    spec: TaskSpec, array: str = "", claim: ClaimState | None = None, project: str = DEFAULT_PROJECT
+    spec: TaskSpec,
+    array: str = "",
+    claim: ClaimState | None = None,
+    project: str = DEFAULT_PROJECT,
+    volumes: Mapping[str, VolumeStatus] = {},
 ) -> PlacementDemand:
-    """Return the requirements of a task or a claim for placement. `array` is the result of `build_array_name`."""
+    """Return the requirements of a task or a claim for placement.
+
+    `array` is the result of `build_array_name`, and `volumes` has the project's named volumes.
+    """
     constraints, names = spec.placement, qualify_terms(project, filter(None, [spec.name]))
     if constraints.affinity or constraints.anti_affinity:
         terms = {key: qualify_terms(project, getattr(constraints, key)) for key in ("affinity", "anti_affinity")}
         constraints = constraints.model_copy(update=terms)
+    if data := list_preferred_data(spec.volumes):
+        constraints = constraints.model_copy(update={"data": (*constraints.data, *data)})
     uses = {
         Requirement("publish_ports", "publishes a port"): spec.ports,
         Requirement("port_forwarding", "has ports"): claim and claim.options.ports,
@@ -85,6 +96,7 @@ def build_task_demand(
         workload=spec.type,
         container_options=tuple(name for name, is_set in options.items() if is_set),
         requirements=tuple(requirement for requirement, is_used in uses.items() if is_used),
+        mounts=tuple((mount, volumes.get(mount.name or "")) for mount in spec.volumes),
         needs_secrets=bool(spec.secrets),
         constraints=constraints,
         pod_refusal=refusal.describe() if refusal else "",
@@ -149,6 +161,8 @@ class _QueuePlanner:
         task = members[0]
         if reason := self._quotas.find_obstacle(members):
             return QueueDecision(task.id, reason=reason, awaits_quota=True)
+        if reason := find_volume_obstacle(task.spec.volumes, self._snapshot.volumes.get(task.project, {})):
+            return QueueDecision(task.id, reason=f"Waiting for a volume: {reason}.")
         if reason := self._snapshot.deferred.get(task.id) or self._find_queue_obstacle(members):
             return QueueDecision(task.id, reason=reason)
         demand, shape = self._get_demand(task)
@@ -175,7 +189,8 @@ class _QueuePlanner:
             bool(claim and claim.options.ports),
         )
         if key not in self._demands:
-            demand = build_task_demand(task.spec, array, claim, task.project)
+            volumes = self._snapshot.volumes.get(task.project, {})
+            demand = build_task_demand(task.spec, array, claim, task.project, volumes)
             self._demands[key] = demand, demand.model_dump_json()
         return self._demands[key]
 
@@ -316,9 +331,11 @@ def require_possible_fit(
     claim: ClaimState | None = None,
     *,
     is_job: bool = False,
+    volumes: Mapping[str, VolumeStatus] = {},
 ) -> None:
     """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
-    demand = build_task_demand(spec, claim=claim)
+    reachable = {name: status.model_copy(update={"is_reachable": True}) for name, status in volumes.items()}
+    demand = build_task_demand(spec, claim=claim, volumes=reachable)
     idle = [
         _make_idle(assume_peer_limit(without_cordon(s))) for s in providers if is_job or not s.info.adopted_origin_id
     ]

@@ -1,11 +1,12 @@
 """The store's interface for instances, their usage and their volumes."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from iarnet.models.host import HostUsage
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
 from iarnet.models.problem import Problem
+from iarnet.models.task_volumes import VolumeCopy
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 
@@ -113,6 +114,22 @@ class VolumeRepository(Protocol):
 
     async def delete(self, app: str, provider_id: str, keys: Collection[str]) -> None:
         """Delete the records of an app's volumes on a provider. Unknown keys are ignored."""
+        ...
+
+    async def save_copy(self, copy: VolumeCopy) -> None:
+        """Create or replace the record of a cached copy."""
+        ...
+
+    async def mark_copy_outdated(self, key: str) -> None:
+        """Clear `is_current` of a cached copy, if it exists, and change nothing else."""
+        ...
+
+    async def delete_copy(self, key: str) -> None:
+        """Delete the record of a cached copy, if it exists."""
+        ...
+
+    async def list_copies(self) -> Sequence[VolumeCopy]:
+        """Return the cached copies of all named volumes, sorted by key."""
         ...
 
     async def list(self, app: str | None = None) -> list[VolumeRecord]:

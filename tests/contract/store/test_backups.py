@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from iarnet.data.backups.fence import list_incomplete, require_complete_volumes
+from iarnet.data.backups.fence import require_complete_volumes
 from iarnet.data.backups.records import finish_backup, finish_restore
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.activity_io import BeginChangeInput
@@ -14,6 +14,7 @@ from iarnet.models.backup_target import BackupTarget
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.source import GitSource
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import list_incomplete
 from tests.support.data.backups import MIDNIGHT, build_backup
 
 GIT = GitSource(url="https://example.com/shop.git")

@@ -10,6 +10,7 @@ from fastapi import FastAPI
 
 from api.app import create_app
 from api.context import ApiContext
+from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.models.task import TaskLogLine
 from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, mark_running
 from tests.support.task_service import add_task_service
@@ -57,6 +58,27 @@ async def test_only_a_privileged_principal_runs_a_process(
     assert (await client.get(TASKS)).json()["tasks"] == []
     assert (await client.get(TEMPLATE)).json()["spec"]["type"] == "process"
     assert await submit(guest)
+
+
+async def test_a_volume_needs_the_permission_to_bind_and_must_be_of_the_same_project(
+    client: httpx.AsyncClient, api_context: ApiContext
+) -> None:
+    spec = CONTAINER | {"volumes": [{"name": "corpus", "path": "/data"}]}
+    requests = {TASKS: {"tasks": [spec]}, "/api/v1/claims": {"spec": {"container": spec}}}
+    unknown = (await client.post(TASKS, json=requests[TASKS])).json()
+    (await client.post("/api/v1/projects", json={"name": "lab"})).raise_for_status()
+    catalog, now = api_context.resource_catalog, api_context.clock()
+    await create_resource(
+        api_context.store, build_resource(catalog, "corpus", "files", {}, project="lab", actor="admin", now=now)
+    )
+    transport, headers = httpx.ASGITransport(create_app(api_context, authenticate)), without("resource.bind")
+    async with httpx.AsyncClient(transport=transport, base_url="http://localhost", headers=headers) as limited:
+        for path, body in requests.items():
+            foreign = await client.post(path, json=body)
+            assert (foreign.status_code, foreign.json()["detail"]) == (404, unknown["detail"])
+            denied = await limited.post(path, params={"project": "lab"}, json=body)
+            assert (denied.status_code, "resource.bind" in denied.text) == (403, True)
+            assert (await client.post(path, params={"project": "lab"}, json=body)).status_code == 202
 
 
 async def test_template_substitutes_each_value_once_and_verbatim(client: httpx.AsyncClient) -> None:

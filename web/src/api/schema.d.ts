@@ -6338,6 +6338,8 @@ export interface components {
              *       "written_files": false,
              *       "task_idle_timeout_s": 0,
              *       "volumes": true,
+             *       "shared_volumes": true,
+             *       "host_directories": [],
              *       "publish_ports": true,
              *       "gpu": false,
              *       "logs": true,
@@ -13917,6 +13919,22 @@ export interface components {
             physical_cores: number | null;
         };
         /**
+         * HostDirectory
+         * @description A directory that a machine's owner offers to tasks and claims. With `peers`, also to those of other members.
+         */
+        HostDirectory: {
+            /**
+             * Path
+             * @example /srv/datasets
+             */
+            path: string;
+            /**
+             * Peers
+             * @default false
+             */
+            peers: boolean;
+        };
+        /**
          * HostDisk
          * @description The space of a file system. As in `df`, `percent` leaves out the blocks that are reserved for root.
          */
@@ -14004,6 +14022,16 @@ export interface components {
             total_bytes: number;
             /** Swap Bytes */
             swap_bytes: number;
+        };
+        /**
+         * HostMount
+         * @description The directory `source` of a provider's machine, which is mounted read-only at `path`.
+         */
+        HostMount: {
+            /** Source */
+            source: string;
+            /** Path */
+            path: string;
         };
         /**
          * HostUsage
@@ -14280,8 +14308,9 @@ export interface components {
          *     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
          *     provider replaces them with its own choice for `device_needs`.
          *     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
-         *     registry credential, and the network of a task. `mounts` are the volumes of bound resources. `image_app` is the
-         *     application that built `image`, if that is not `app`.
+         *     registry credential, and the network of a task. `mounts` are the volumes of resources or their copies, and
+         *     `host_mounts` the offered directories of the provider's machine. `image_app` is the application that built
+         *     `image`, if that is not `app`.
          *     `image_pin` identifies the content of `image`, whose tag may have moved since.
          *     With `memory_burst`, the ledger grants it `memory_headroom_bytes` above its reservation, as it grants `devices`.
          */
@@ -14344,6 +14373,11 @@ export interface components {
              * @default []
              */
             mounts: components["schemas"]["SharedMount"][];
+            /**
+             * Host Mounts
+             * @default []
+             */
+            host_mounts: components["schemas"]["HostMount"][];
             /**
              * @default {
              *       "cpu_millis": 0,
@@ -17497,6 +17531,8 @@ export interface components {
          *         task_files: It implements `TaskFiles`.
          *         written_files: It implements `WrittenFiles`.
          *         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
+         *         shared_volumes: An instance can mount a volume of another application.
+         *         host_directories: The directories of its machine that tasks and claims may mount.
          *         usage: It measures the CPU and memory usage of instances.
          *         publish_ports: It implements `HostPorts`.
          *         image_store: It implements `ImageStore`.
@@ -17553,6 +17589,16 @@ export interface components {
              * @default true
              */
             volumes: boolean;
+            /**
+             * Shared Volumes
+             * @default true
+             */
+            shared_volumes: boolean;
+            /**
+             * Host Directories
+             * @default []
+             */
+            host_directories: components["schemas"]["HostDirectory"][];
             /**
              * Publish Ports
              * @default true
@@ -17896,6 +17942,8 @@ export interface components {
              *       "written_files": false,
              *       "task_idle_timeout_s": 0,
              *       "volumes": true,
+             *       "shared_volumes": true,
+             *       "host_directories": [],
              *       "publish_ports": true,
              *       "gpu": false,
              *       "logs": true,
@@ -21472,7 +21520,7 @@ export interface components {
         };
         /**
          * SharedMount
-         * @description The volume `key` of the resource `resource`, which a binding mounts at `path` in another application.
+         * @description The volume `key` of the resource `resource`, which a binding or a task mounts at `path`.
          */
         SharedMount: {
             /**
@@ -22035,6 +22083,7 @@ export interface components {
          *     `preemption` and `failed_member`, the ID of another member of its gang,
          *     say why it has to stop early. `gang_providers` has the provider of each member, by rank.
          *     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
+         *     `volume_copies` has the key of the cached copy that it mounts in place of a named volume, by name.
          */
         TaskAttempt: {
             /** Number */
@@ -22105,6 +22154,13 @@ export interface components {
              * @default
              */
             volume_note: string;
+            /**
+             * Volume Copies
+             * @default {}
+             */
+            volume_copies: {
+                [key: string]: string;
+            };
         };
         /**
          * TaskContainerOptions
@@ -22440,6 +22496,7 @@ export interface components {
          *         options: Further options of a container.
          *         vm: Options of a virtual machine.
          *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
+         *         volumes: The named volumes and host directories that a container mounts.
          *         devices: Which GPUs it accepts, and the other devices that it needs.
          *         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
@@ -22531,6 +22588,11 @@ export interface components {
              * @default []
              */
             ports: components["schemas"]["ForwardedPort"][];
+            /**
+             * Volumes
+             * @default []
+             */
+            volumes: components["schemas"]["TaskVolume"][];
             /**
              * @default {
              *       "cpu_millis": 1000,
@@ -22745,6 +22807,35 @@ export interface components {
         TaskUsageList: {
             /** Tasks */
             tasks: components["schemas"]["TaskUsage"][];
+        };
+        /**
+         * TaskVolume
+         * @description A mount of a task or a claim.
+         *
+         *     Attributes:
+         *         name: A named volume of the same project. Exactly one of `name` and `host_path` is set.
+         *         host_path: A directory that a machine's owner offers, or one below it. It requires `read_only`.
+         *         path: Where the container sees it.
+         *         read_only: Without it, the work runs only on the volume's provider.
+         */
+        TaskVolume: {
+            /**
+             * Name
+             * @example corpus
+             */
+            name: string | null;
+            /** Host Path */
+            host_path: string | null;
+            /**
+             * Path
+             * @example /data
+             */
+            path: string;
+            /**
+             * Read Only
+             * @default false
+             */
+            read_only: boolean;
         };
         /**
          * TemporalLink
@@ -24766,6 +24857,7 @@ export interface components {
          *         options: Further options of a container.
          *         vm: Options of a virtual machine.
          *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
+         *         volumes: The named volumes and host directories that a container mounts.
          *         devices: Which GPUs it accepts, and the other devices that it needs.
          *         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
@@ -24857,6 +24949,11 @@ export interface components {
              * @default []
              */
             ports?: components["schemas"]["ForwardedPortInput"][];
+            /**
+             * Volumes
+             * @default []
+             */
+            volumes?: components["schemas"]["TaskVolumeInput"][];
             /**
              * @default {
              *       "cpu_millis": 1000,
@@ -25037,6 +25134,35 @@ export interface components {
             host_port?: number | null;
             /** Host Ip */
             host_ip?: string | null;
+        };
+        /**
+         * TaskVolume
+         * @description A mount of a task or a claim.
+         *
+         *     Attributes:
+         *         name: A named volume of the same project. Exactly one of `name` and `host_path` is set.
+         *         host_path: A directory that a machine's owner offers, or one below it. It requires `read_only`.
+         *         path: Where the container sees it.
+         *         read_only: Without it, the work runs only on the volume's provider.
+         */
+        TaskVolumeInput: {
+            /**
+             * Name
+             * @example corpus
+             */
+            name?: string | null;
+            /** Host Path */
+            host_path?: string | null;
+            /**
+             * Path
+             * @example /data
+             */
+            path: string;
+            /**
+             * Read Only
+             * @default false
+             */
+            read_only?: boolean;
         };
         /**
          * TaskResources

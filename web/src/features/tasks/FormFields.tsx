@@ -237,16 +237,17 @@ export function VariableFields({ state: { form, errors, change } }: { state: For
   );
 }
 
-/** Show the fields that replace an image's entrypoint, working directory and user. */
+/** Show the fields that replace an image's entrypoint, working directory and user, and its mounts. */
 export function ContainerFields({ state }: { state: FormState }) {
   const t = useT();
-  const { entrypoint, workingDir, user } = state.form;
+  const { entrypoint, workingDir, user, volumes } = state.form;
   return (
-    <FieldGroup title={t("form.containerOptions")} startOpen={!!(entrypoint || workingDir || user)}>
+    <FieldGroup title={t("form.containerOptions")} startOpen={!!(entrypoint || workingDir || user || volumes)}>
       <div className="grid gap-4 sm:grid-cols-3">
         <TextField state={state} name="entrypoint" />
         <TextField state={state} name="workingDir" />
         <TextField state={state} name="user" />
+        <TextField state={state} name="volumes" hint={t("hints.volumes")} rows={2} className="col-span-full" />
       </div>
     </FieldGroup>
   );

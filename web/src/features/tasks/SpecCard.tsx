@@ -6,7 +6,7 @@ import { useLanguage } from "@/i18n";
 import type { CliArgument } from "@/lib/cli";
 import { formatBytes, formatDuration } from "@/lib/format";
 import { buildRunCommand } from "./commands";
-import { formatPairs, formatPort } from "./form";
+import { formatPairs, formatPort, formatVolume } from "./form";
 import { useT } from "./locales";
 import { Limits } from "./TaskParts";
 import { formatCommand, getRepeatableSpec, getWorkloadPath, type Task, type TaskSpec } from "./tasks";
@@ -55,6 +55,7 @@ export function SpecCard({ spec, cli, extra }: SpecCardProps) {
     { label: t("fields.command"), value: showCode(formatCommand(spec.command)) },
     { label: t("fields.workingDir"), value: showCode(spec.working_dir) },
     { label: t("fields.user"), value: showCode(spec.user) },
+    { label: t("fields.volumes"), value: showCode(spec.volumes.map(formatVolume).join("\n")) },
     { label: t("fields.cloudInit"), value: showCode(vm.cloud_init) },
     { label: t("fields.ports"), value: showCode(spec.ports.map(formatPort).join(", ")) },
     { label: t("spec.variables"), value: showCode(formatPairs(spec.env).join("\n")) },

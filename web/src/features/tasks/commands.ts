@@ -1,7 +1,7 @@
 /** The `iarnet` commands that are equivalent to the actions on the pages. */
 
 import type { CliArgument } from "@/lib/cli";
-import { formatPairs, formatPort, type SpecInput } from "./form";
+import { formatPairs, formatPort, formatVolume, type SpecInput } from "./form";
 import { FILTERS, type Filter } from "./tasks";
 
 const MIB = 2 ** 20;
@@ -32,6 +32,7 @@ export function buildRunCommand(spec: SpecInput): CliArgument[] {
       "--ulimit",
       Object.entries(spec.options?.ulimits ?? {}).map(([name, { soft, hard }]) => `${name}=${soft}:${hard}`),
     ),
+    ...repeat("--volume", spec.volumes?.map(formatVolume)),
     ...option("--cloud-init", vm.cloud_init ? "user-data" : undefined),
     ...option("--boot-timeout", formatSeconds(vm.boot_timeout_s)),
     ...repeat("--publish", spec.ports?.map(formatPort)),

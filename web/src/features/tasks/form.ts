@@ -34,6 +34,7 @@ const TEXT_FIELDS = [
   "entrypoint",
   "workingDir",
   "user",
+  "volumes",
   "cloudInit",
   "ports",
   "regions",
@@ -83,6 +84,7 @@ type Message =
   | "quote"
   | "range"
   | "ports"
+  | "volumes"
   | "labels"
   | "cloudInit"
   | "variables"
@@ -114,7 +116,7 @@ export const EMPTY_FORM: TaskForm = {
 const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
   container: [
     ...(["image", "entrypoint", "workingDir", "user", "bandwidth", "shm", "pids", "options"] as const),
-    ...(["gpu", "gpuModels", "gpuMemory", "devices"] as const),
+    ...(["volumes", "gpu", "gpuModels", "gpuMemory", "devices"] as const),
   ],
   process: [],
   vm: ["image", "cloudInit", "ports", "bootTimeout"],
@@ -150,6 +152,7 @@ export function fillForm(spec: TaskSpec): TaskForm {
     entrypoint: spec.entrypoint ? formatCommand(spec.entrypoint) || "''" : "",
     workingDir: spec.working_dir ?? "",
     user: spec.user ?? "",
+    volumes: spec.volumes.map(formatVolume).join("\n"),
     cloudInit: spec.vm.cloud_init,
     bootTimeout: show(spec.vm.boot_timeout_s),
     ports: spec.ports.map(formatPort).join(", "),
@@ -209,6 +212,7 @@ export function validateForm(input: TaskForm): FormErrors {
   if (!gpus && (form.gpuModels.trim() || Number(form.gpuMemory))) errors.gpu ??= "noGpu";
   if (!parseDeviceCounts(form.devices)) errors.devices = "devices";
   if (splitList(form.ports).some((text) => !parsePort(text))) errors.ports = "ports";
+  if (!parseVolumes(form.volumes)) errors.volumes = "volumes";
   if (!parseLabels(form.labels)) errors.labels = "labels";
   if (form.cloudInit.trim() && !/^#(cloud-config\r?\n|!)/.test(form.cloudInit)) errors.cloudInit = "cloudInit";
   const invalid = form.variables.map((_, index) => checkVariable(form.variables, index)).find(Boolean);
@@ -258,6 +262,7 @@ export function buildSpec(input: TaskForm): SpecInput {
     shm_bytes: scale("shm", MIB),
     pids_limit: read("pids"),
     options: form.options,
+    volumes: parseVolumes(form.volumes) ?? [],
     env: pickVariables(false),
     secrets: pickVariables(true),
     vm: { cloud_init: form.cloudInit.trim() && form.cloudInit, boot_timeout_s: read("bootTimeout") },
@@ -315,6 +320,11 @@ export function formatPort({ port, host_port, host_ip }: Schemas["ForwardedPortI
   return `${host_ip ?? ""}:${host_port ?? ""}:${port}`.replace(/^:+/, "");
 }
 
+/** Format a mount as `SOURCE:PATH[:ro]`, like Docker. */
+export function formatVolume({ name, host_path, path, read_only }: Schemas["TaskVolumeInput"]): string {
+  return `${name ?? host_path}:${path}${read_only ? ":ro" : ""}`;
+}
+
 /** Format a mapping as a list of `key=value`. */
 export function formatPairs(pairs: Readonly<Record<string, string | number>> = {}): string[] {
   return Object.entries(pairs).map(([key, value]) => `${key}=${value}`);
@@ -325,6 +335,17 @@ export function parsePort(text: string): Schemas["ForwardedPortInput"] | null {
   const [, host_ip, hostPort, port] = /^(?:(?:(\d+(?:\.\d+){3}):)?(\d*):)?(\d+)$/.exec(text) ?? [];
   const isValid = port && [port, hostPort || port].map(Number).every((number) => number >= 1 && number <= 65535);
   return isValid ? { port: Number(port), host_port: Number(hostPort) || undefined, host_ip } : null;
+}
+
+function parseVolumes(text: string): Schemas["TaskVolumeInput"][] | null {
+  const volumes: Schemas["TaskVolumeInput"][] = [];
+  for (const line of text.split("\n").flatMap((each) => each.trim() || [])) {
+    const [, source = "", path = "", mode] = /^([^:]+):(\/[^:]+)(:ro)?$/.exec(line) ?? [];
+    if (source.startsWith("/")) volumes.push({ name: null, host_path: source, path, read_only: true });
+    else if (isValidName(source)) volumes.push({ name: source, host_path: null, path, read_only: !!mode });
+    else return null;
+  }
+  return volumes;
 }
 
 function parseDeviceCounts(text: string): Record<string, number> | null {

@@ -30,6 +30,10 @@ const SPEC: TaskSpec = {
   },
   vm: { cloud_init: "", boot_timeout_s: null },
   ports: [],
+  volumes: [
+    { name: "corpus", host_path: null, path: "/data", read_only: false },
+    { name: null, host_path: "/srv/images", path: "/images", read_only: true },
+  ],
   resources: {
     cpu_millis: 70,
     memory_bytes: 100_000_000,
