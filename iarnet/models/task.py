@@ -145,6 +145,11 @@ class TaskSpec(Value):
         """Whether the task gets an input and an output directory."""
         return bool(self.inputs) or self.outputs
 
+    @property
+    def writes_to_volume(self) -> bool:
+        """Whether it mounts a named volume writable, and so can run only on that volume's provider."""
+        return any(not each.read_only for each in self.volumes)
+
     def build_container_options(self) -> ContainerOptions:
         """Return the options of its instance."""
         resources = self.resources

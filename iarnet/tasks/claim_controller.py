@@ -80,7 +80,7 @@ class ClaimController:
     async def _check_attempt(
         self, claim: Task, attempt: TaskAttempt, state: ProviderState, report: UsageReport | None
     ) -> None:
-        since = self._unreachable_since.get(state.info.id)
+        since = None if claim.spec.writes_to_volume else self._unreachable_since.get(state.info.id)
         if since is not None and loop_time() - since >= self._failover_delay_s:
             message = f"Provider {state.info.id} was unreachable for {self._failover_delay_s:g} s."
             hint = "The old container is removed when the provider returns."

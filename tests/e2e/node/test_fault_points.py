@@ -381,6 +381,7 @@ def test_every_point_is_visited() -> None:
                 "setting.",
                 "kubernetes.",
                 "task.",
+                "volume-copy.",
                 "backup.",
                 "helper.",
                 "machine.",
