@@ -132,6 +132,8 @@ class RecoveryActivities:
                 return RestartResult(outcome="ignored")
             if before and before.is_restarting:
                 return RestartResult(outcome="ignored")  # a restart would reset the platform's backoff
+            if before and before.device_problem:
+                return await self._leave_device(target, provider, before)
             if before and await _is_healthy(target, before, provider, spec):
                 await self._admit(before)  # an earlier attempt may have restarted it and then crashed
                 return RestartResult(outcome="ignored")
@@ -142,6 +144,17 @@ class RecoveryActivities:
             return RestartResult(outcome="ignored")
         await self._add_event(target, "instance.restarted", _describe_restart(target, before, started))
         return RestartResult(outcome="restarted")
+
+    async def _leave_device(self, target: RestartInput, provider: Provider, instance: Instance) -> RestartResult:
+        """Stop an instance whose device has failed. Only a change can give it another one."""
+        await self._gateways.get(provider.info.id).suspend_endpoint(instance.name)
+        if instance.state == "running":
+            await self._add_event(target, "instance.device-lost", f"{instance.device_problem} It is replaced.")
+            async with self._expect_events(provider.info.id, instance.name, EXPECTED_RESTART_EVENTS):
+                await provider.stop(instance.name)
+        if stopped := await provider.inspect(instance.name):
+            await self._store.instances.record(stopped)
+        return RestartResult(outcome="gone", detail=instance.device_problem)
 
     async def _get_spec(self, target: RestartInput) -> InstanceSpec | None:
         """Return the instance's spec, or None if it has no record on its provider."""

@@ -15,6 +15,7 @@ from api.views.apps import load_app_views
 from iarnet.errors import GatewayError, StoreUnavailable
 from iarnet.models.access import Principal
 from iarnet.models.project import ProjectFilter, is_visible
+from iarnet.models.usage import sum_component_storage
 from iarnet.monitoring.lost_providers import load_reported_records
 
 router = APIRouter(tags=["node"])
@@ -58,13 +59,16 @@ async def _render_stored_metrics(context: ApiContext, principal: Principal, proj
     store = context.store
     views = await load_app_views(store, await store.apps.list(projects))
     queued = await store.tasks.list_tasks(["queued"], projects=projects)
+    storage = sum_component_storage(await store.usage.list_reports(), context.clock())
     groups = [
+        iter([node_metrics.build_storage_family(storage, views)]),
         node_metrics.build_app_families(views, await load_reported_records(store)),
         node_metrics.build_deployment_families(views),
         node_metrics.build_queue_families(queued, context.clock()),
     ]
     if principal.is_allowed("provider.read"):
-        groups.append(node_metrics.build_provider_families(await store.providers.list_states()))
+        states = await store.providers.list_states()
+        groups += (node_metrics.build_provider_families(states), node_metrics.build_device_families(states))
     if principal.is_allowed("peer.read"):
         groups.append(node_metrics.build_gossip_families(await store.peers.list_peers(context.node)))
     text = await asyncio.to_thread(node_metrics.render_families, chain(*groups))

@@ -146,6 +146,38 @@ def build_provider_families(states: Sequence[ProviderState]) -> Iterator[Metric]
         )
 
 
+def build_device_families(states: Sequence[ProviderState]) -> Iterator[Metric]:
+    """Yield the metrics of the devices of reachable providers. A value that is not measured is omitted."""
+    reachable = (state for state in states if state.status != "unreachable")
+    devices = [((state.info.id, each.id), each) for state in reachable for each in state.capacity.devices]
+    labels = ("provider", "device")
+    yield _gauge("device_healthy", "Whether a device is usable.", labels, ((k, d.is_healthy) for k, d in devices))
+    yield _gauge(
+        "gpu_utilization_ratio",
+        "The fraction of recent time in which a GPU was busy.",
+        labels,
+        ((key, each.utilization) for key, each in devices if each.utilization is not None),
+    )
+    yield _gauge(
+        "gpu_memory_bytes",
+        "The memory of a GPU.",
+        (*labels, "kind"),
+        (
+            ((*key, kind), size)
+            for key, each in devices
+            for kind, size in (("total", each.memory_bytes or None), ("used", each.used_memory_bytes))
+            if size is not None
+        ),
+    )
+
+
+def build_storage_family(sizes: Mapping[tuple[str, str], int], apps: Sequence[AppView]) -> Metric:
+    """Return the storage that the components of these applications occupy, from `sizes` by both names."""
+    names = {app.name for app in apps}
+    samples = ((key, size) for key, size in sizes.items() if key[0] in names)
+    return _gauge("component_storage_bytes", "Volumes, writable layers and logs.", ("app", "component"), samples)
+
+
 def build_queue_families(queued: Sequence[Task], now: datetime) -> Iterator[Metric]:
     """Yield the metrics of the tasks, claims and allocations that wait for capacity."""
     kinds = Counter(task.kind for task in queued)

@@ -108,6 +108,9 @@ class UsageSeries(Value):
     replica: int | None = None
     cpu_millis: _Values = None
     memory_bytes: _Values = None
+    gpu_millis: _Values = None
+    gpu_memory_bytes: _Values = None
+    storage_bytes: _Values = None
     received_bytes_per_s: _Values = None
     sent_bytes_per_s: _Values = None
     requests_per_s: _Values = None

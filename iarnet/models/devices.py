@@ -16,6 +16,7 @@ MAX_MODEL_LENGTH = 100
 MAX_PROBLEM_LENGTH = 200
 MAX_SUPPORTED_MODELS = 64
 
+_OCCUPIED_SHARE = 0.1
 # Peers supply these values, and terminals show them.
 _PRINTABLE = r"^[^\x00-\x1f\x7f-\x9f]*$"
 
@@ -37,6 +38,7 @@ class Device(Value):
         memory_bytes: Zero if unknown.
         problem: Why it is unhealthy.
         utilization: The fraction of recent time in which it was busy, or null if that is not measured.
+        used_memory_bytes: The memory that programs have allocated, or null if that is not measured.
         parent_id: For a MIG instance, the GPU that it is part of. That GPU is not listed itself.
         used_millis: For a peer's device, the thousandths that are granted, except to the tasks of this node.
     """
@@ -48,6 +50,7 @@ class Device(Value):
     health: Literal["healthy", "unhealthy"] = "healthy"
     problem: str = Field(default="", pattern=_PRINTABLE, max_length=MAX_PROBLEM_LENGTH)
     utilization: float | None = Field(default=None, ge=0, le=1)
+    used_memory_bytes: int | None = Field(default=None, ge=0, le=2**53)
     parent_id: DeviceId | None = None
     used_millis: int = Field(default=0, ge=0, le=WHOLE_DEVICE_MILLIS)
 
@@ -55,6 +58,22 @@ class Device(Value):
     def is_healthy(self) -> bool:
         """Whether it may be granted."""
         return self.health == "healthy"
+
+    @property
+    def is_measured(self) -> bool:
+        """Whether its utilization or its used memory is known."""
+        return self.utilization is not None or self.used_memory_bytes is not None
+
+    @property
+    def is_occupied(self) -> bool:
+        """Whether some program computes on it, or holds more memory than the driver or a desktop would."""
+        return (self.utilization or 0) >= _OCCUPIED_SHARE or (
+            (self.used_memory_bytes or 0) > _OCCUPIED_SHARE * self.memory_bytes > 0
+        )
+
+    def without_measurements(self) -> "Device":
+        """Return the device without the values that change from one reading to the next."""
+        return self.model_copy(update={"utilization": None, "used_memory_bytes": None})
 
 
 class DeviceNeeds(Value):

@@ -20,10 +20,16 @@ class Usage(Value):
 
     `cpu_millis` is in thousandths of a core. `error_share` (0 to 1) and the latencies are null without requests. When
     intervals or components are combined, `p95_s` is the mean of their percentiles, weighted by requests.
+
+    `gpu_millis` is the thousandths of a GPU that were busy. An instance has the part of a GPU's utilization and
+    memory that corresponds to its share. Its `storage_bytes` are those of its volumes, writable layer and logs.
     """
 
     cpu_millis: _Amount | None = None
     memory_bytes: _Amount | None = None
+    gpu_millis: _Amount | None = None
+    gpu_memory_bytes: _Amount | None = None
+    storage_bytes: _Amount | None = None
     received_bytes_per_s: _Amount | None = None
     sent_bytes_per_s: _Amount | None = None
     requests_per_s: _Amount | None = None
@@ -59,14 +65,13 @@ RETENTION_S = {step: max(r.span_s for r in RANGES.values() if r.step_s == step) 
 
 
 class InstanceReading(Value):
-    """The resource usage of one instance. `storage_bytes` is as in `UsageSample`, and has no history."""
+    """The resource usage of one instance."""
 
     name: str
     app: str
     component: str
     replica: int
     usage: Usage
-    storage_bytes: _Amount | None = None
 
 
 class TrafficReading(Value):
@@ -136,6 +141,6 @@ def sum_component_storage(reports: Iterable[UsageReport], now: datetime) -> dict
     """Return the bytes that the measured, running instances occupy, by application and component."""
     totals: dict[tuple[str, str], int] = {}
     for each in (each for report in reports if report.is_current(now) for each in report.instances):
-        if each.storage_bytes is not None:
-            totals[each.app, each.component] = totals.get((each.app, each.component), 0) + int(each.storage_bytes)
+        if (size := each.usage.storage_bytes) is not None:
+            totals[each.app, each.component] = totals.get((each.app, each.component), 0) + int(size)
     return totals

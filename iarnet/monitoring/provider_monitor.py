@@ -18,6 +18,7 @@ from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHea
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_job_instance, is_task_app
+from iarnet.monitoring.device_holders import DeviceHolders
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.platform_restarts import PlatformRestartReporter
 from iarnet.monitoring.problem_reporter import ProblemReporter
@@ -99,6 +100,7 @@ class ProviderMonitor:
         self._unreachable_health: ProviderHealth | None = None
         self._capacity = Capacity(total=Resources(), used=Resources(), available=Resources())
         self._managed_usage = Resources()
+        self._device_holders = DeviceHolders(provider, owner)
         self._measure_at = 0.0
         self._buffered_events: dict[str, list[ProviderEvent]] = {}
         self._unrecorded: asyncio.Queue[ProviderEvent] = asyncio.Queue()
@@ -149,6 +151,12 @@ class ProviderMonitor:
         if health.reachable:
             await self._measure_capacity()
         await self._save_health(health)
+        # After the state is stored, so that the ledger does not grant the failed device again.
+        for instance in self._device_holders.stranded if health.reachable else ():
+            if await self._is_recorded(instance):
+                await self._publish(
+                    ProviderEvent(provider_id=self.provider.info.id, kind="unhealthy", instance=instance)
+                )
 
     async def report_unreachable(self, health: ProviderHealth) -> None:
         """Store and publish that the provider is unreachable, without waiting for the grace period."""
@@ -331,7 +339,14 @@ class ProviderMonitor:
         self.own_usage, self._managed_usage = own, own + self._sum_machine_usage()
         self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)
         self._measure_at = time.monotonic() + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
-        await self._usage_recorder.record(self.provider.info, measured, usage, interval_s=self._measure_interval_s)
+        await self._device_holders.refresh(measured.devices, usage)
+        await self._usage_recorder.record(
+            self.provider.info,
+            measured,
+            usage,
+            interval_s=self._measure_interval_s,
+            grants=self._device_holders.grants,
+        )
         self._measure_interval_s = _CHECK_INTERVAL_S + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
 
     async def _wait_until_reachable(self) -> None:

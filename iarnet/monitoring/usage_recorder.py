@@ -1,16 +1,18 @@
 """Recording of the usage that provider monitors and gateways already measure."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 
 from iarnet.errors import GatewayError
+from iarnet.models.devices import Device, DeviceGrant
 from iarnet.models.provider import ProviderInfo, UsageSample
 from iarnet.models.resources import Capacity
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.traffic import ServiceTraffic
 from iarnet.models.usage import MAX_AMOUNT, InstanceReading, TrafficReading, Usage, UsageReport, sum_usage
 from iarnet.models.workload import TASK_APP
+from iarnet.monitoring.device_holders import sum_gpu_usage
 from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
@@ -35,9 +37,15 @@ class ProviderUsageRecorder:
         self._previous: dict[str, UsageSample] = {}
 
     async def record(
-        self, info: ProviderInfo, capacity: Capacity, samples: Sequence[UsageSample], *, interval_s: float
+        self,
+        info: ProviderInfo,
+        capacity: Capacity,
+        samples: Sequence[UsageSample],
+        *,
+        interval_s: float,
+        grants: Mapping[str, Sequence[DeviceGrant]] | None = None,
     ) -> None:
-        """Store a measurement, which was due `interval_s` after the previous one.
+        """Store a measurement, which was due `interval_s` after the previous one. `grants` are by instance.
 
         CPU and network usage are means since the previous measurement, so they are left out if there is none.
         Samples of instances that this node has not put on the provider are ignored, because a peer could invent them.
@@ -59,8 +67,11 @@ class ProviderUsageRecorder:
                 app=app,
                 component=component,
                 replica=replica,
-                usage=_to_usage(by_name[name], self._previous.get(name), over_s),
-                storage_bytes=_to_amount(by_name[name].storage_bytes),
+                usage=_add_gpus(
+                    _to_usage(by_name[name], self._previous.get(name), over_s),
+                    capacity.devices,
+                    (grants or {}).get(name, ()),
+                ),
             )
             for name, (app, component, replica) in known.items()
             if name in by_name
@@ -73,7 +84,7 @@ class ProviderUsageRecorder:
                 source=info.id,
                 time=now,
                 over_s=over_s or _FIRST_INTERVAL_S,
-                machine=_to_machine_usage(info, capacity, has_cpu=over_s is not None),
+                machine=_add_gpus(_to_machine_usage(info, capacity, has_cpu=over_s is not None), capacity.devices),
                 applications=Usage(cpu_millis=0, memory_bytes=0) if is_idle else sum_usage(r.usage for r in readings),
                 instances=readings,
             )
@@ -126,6 +137,7 @@ def _to_usage(sample: UsageSample, previous: UsageSample | None, over_s: float |
     return Usage(
         cpu_millis=_to_amount(sample.cpu_millis) if over_s else None,
         memory_bytes=_to_amount(sample.memory_bytes),
+        storage_bytes=_to_amount(sample.storage_bytes),
         received_bytes_per_s=_to_rate(before.network_rx_bytes, sample.network_rx_bytes, over_s),
         sent_bytes_per_s=_to_rate(before.network_tx_bytes, sample.network_tx_bytes, over_s),
     )
@@ -135,7 +147,16 @@ def _to_machine_usage(info: ProviderInfo, capacity: Capacity, *, has_cpu: bool) 
     """Return the whole machine's usage. A cluster reports requests instead, and a peer only this node's share."""
     if capacity.requested is not None or info.node_id:
         return Usage()
-    return Usage(cpu_millis=capacity.used.cpu_millis if has_cpu else None, memory_bytes=capacity.used.memory_bytes)
+    used, has_storage = capacity.used, capacity.total.storage_bytes and "storage_bytes" not in capacity.unknown
+    return Usage(
+        cpu_millis=used.cpu_millis if has_cpu else None,
+        memory_bytes=used.memory_bytes,
+        storage_bytes=used.storage_bytes if has_storage else None,
+    )
+
+
+def _add_gpus(usage: Usage, devices: Sequence[Device], grants: Sequence[DeviceGrant] | None = None) -> Usage:
+    return sum_usage([usage, sum_gpu_usage(devices, grants)]) if devices and grants != () else usage
 
 
 def _to_rate(before: int | None, after: int | None, over_s: float | None) -> float | None:

@@ -179,9 +179,7 @@ def _advertise_provider(
         # GPUs are reserved, not measured, so their number does not fluctuate.
         available=Resources(**available, gpu_millis=free.gpu_millis),
         # Utilization swings between idle and busy, which no hysteresis would absorb.
-        devices=tuple(
-            d.model_copy(update={"utilization": None}) for d in mark_used(state.capacity.devices, state.granted)
-        ),
+        devices=tuple(d.without_measurements() for d in mark_used(state.capacity.devices, state.granted)),
         device_share=settings.sharing.devices if state.capacity.devices else {},
     )
 

@@ -43,14 +43,15 @@ def assign_devices(
 ) -> dict[str, Lease]:
     """Return the requested leases, by ID, with their devices. A member of an allocation gets some of that one's.
 
-    A lease keeps the devices that it `held` for the same needs, even unhealthy ones: its instance may exist. One that
-    names its devices is a record of a choice made elsewhere, and nothing is picked on a peer's provider.
+    A lease keeps the devices that it `held` for the same needs, because its instance may exist. Only a later change
+    gives up unhealthy ones. A lease that names its devices is a record of a choice made elsewhere, and nothing is
+    picked on a peer's provider.
 
     Raises:
         InsufficientCapacity: A provider has too few suitable devices free.
     """
-    leases = {id: _keep_devices(lease, held.get(id)) for id, lease in requested.items()}
     inventories = {state.info.id: state.capacity.devices for state in states if not state.info.node_id}
+    leases = {id: _keep_devices(x, held.get(id), inventories.get(x.provider_id, ())) for id, x in requested.items()}
     needy = (x for x in leases.values() if (x.resources.gpu_millis or x.device_needs) and not x.devices)
     if not (pending := [lease for lease in needy if lease.provider_id in inventories]):
         return leases
@@ -75,8 +76,11 @@ def _list_grants(holdings: Mapping[str, _Holding], provider_id: str, parent: str
     return tuple(g for x in here if (x.parent if x.parent in holdings else None) == parent for g in x.devices)
 
 
-def _keep_devices(lease: Lease, held: Lease | None) -> Lease:
+def _keep_devices(lease: Lease, held: Lease | None, inventory: Iterable[Device]) -> Lease:
     if lease.devices or held is None or not held.devices:
+        return lease
+    failed = {device.id for device in inventory if not device.is_healthy}
+    if lease.epoch > held.epoch and any(grant.device_id in failed for grant in held.devices):
         return lease
     before, after = ((each.provider_id, each.resources.gpu_millis, each.device_needs) for each in (held, lease))
     return lease.model_copy(update={"devices": held.devices}) if before == after else lease

@@ -94,6 +94,7 @@ def _usage_history(
     name: str, subject: Column[str], *series: Column[Any], metrics: tuple[str, ...] = METRICS
 ) -> Table:
     """Return a table with a row for each step of each series; a metric's mean is its sum divided by its weight."""
+    defaults = dict.fromkeys(("gpu_millis", "gpu_memory_bytes", "storage_bytes"), text("0"))
     return Table(
         name,
         metadata,
@@ -101,7 +102,11 @@ def _usage_history(
         Column("step_s", Integer, primary_key=True, autoincrement=False),
         Column("start_s", BigInteger, primary_key=True, autoincrement=False),
         *series,
-        *(Column(f"{metric}_{part}", Double, nullable=False) for metric in metrics for part in ("sum", "weight")),
+        *(
+            Column(f"{metric}_{part}", Double, nullable=False, server_default=defaults.get(metric))
+            for metric in metrics
+            for part in ("sum", "weight")
+        ),
         Index(f"ix_{name}_step_s_start_s", "step_s", "start_s"),
     )
 

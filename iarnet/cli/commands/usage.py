@@ -13,6 +13,9 @@ from iarnet.errors import InvalidInput
 Metric = Literal[
     "cpu_millis",
     "memory_bytes",
+    "gpu_millis",
+    "gpu_memory_bytes",
+    "storage_bytes",
     "received_bytes_per_s",
     "sent_bytes_per_s",
     "requests_per_s",
@@ -137,6 +140,9 @@ def format_bytes(amount: float) -> str:
 _METRICS: dict[Metric, tuple[str, Callable[[float], str]]] = {
     "cpu_millis": ("cpu", lambda millis: f"{millis:.0f}m"),
     "memory_bytes": ("memory", format_bytes),
+    "gpu_millis": ("gpu", lambda millis: f"{millis / 10:.0f}%"),
+    "gpu_memory_bytes": ("gpu memory", format_bytes),
+    "storage_bytes": ("storage", format_bytes),
     "received_bytes_per_s": ("received", lambda rate: f"{format_bytes(rate)}/s"),
     "sent_bytes_per_s": ("sent", lambda rate: f"{format_bytes(rate)}/s"),
     "requests_per_s": ("requests", lambda rate: f"{rate:.2f}/s"),

@@ -1136,6 +1136,7 @@ class Device(TypedDict):
     health: NotRequired[Literal['healthy', 'unhealthy']]
     problem: NotRequired[str]
     utilization: NotRequired[float | None]
+    used_memory_bytes: NotRequired[int | None]
     parent_id: NotRequired[str | None]
     used_millis: NotRequired[int]
 
@@ -3744,6 +3745,9 @@ class UploadedFile(TypedDict):
 class Usage(TypedDict):
     cpu_millis: NotRequired[float | None]
     memory_bytes: NotRequired[float | None]
+    gpu_millis: NotRequired[float | None]
+    gpu_memory_bytes: NotRequired[float | None]
+    storage_bytes: NotRequired[float | None]
     received_bytes_per_s: NotRequired[float | None]
     sent_bytes_per_s: NotRequired[float | None]
     requests_per_s: NotRequired[float | None]
@@ -3758,6 +3762,9 @@ class UsageSeries(TypedDict):
     replica: NotRequired[int | None]
     cpu_millis: NotRequired[list[float | None] | None]
     memory_bytes: NotRequired[list[float | None] | None]
+    gpu_millis: NotRequired[list[float | None] | None]
+    gpu_memory_bytes: NotRequired[list[float | None] | None]
+    storage_bytes: NotRequired[list[float | None] | None]
     received_bytes_per_s: NotRequired[list[float | None] | None]
     sent_bytes_per_s: NotRequired[list[float | None] | None]
     requests_per_s: NotRequired[list[float | None] | None]

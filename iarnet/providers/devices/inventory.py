@@ -112,4 +112,4 @@ def _check_path(path: str) -> str:
 
 def _mark_unhealthy(device: Device, problem: str) -> Device:
     printable = "".join(filter(str.isprintable, problem))[:MAX_PROBLEM_LENGTH]
-    return device.model_copy(update={"health": "unhealthy", "problem": printable, "utilization": None})
+    return device.without_measurements().model_copy(update={"health": "unhealthy", "problem": printable})

@@ -80,6 +80,7 @@ def _describe_device(nvml: Any, handle: object, problem: str, parent_id: str | N
         health="unhealthy" if problem else "healthy",
         problem=problem,
         utilization=min(rates.gpu, 100) / 100 if rates else None,
+        used_memory_bytes=memory.used if memory else None,
         parent_id=parent_id,
     )
 

@@ -89,8 +89,7 @@ class EngineDevices:
                 problem,
                 where=self._provider_id,
                 component=spec.component,
-                hint="See `iarnet providers gpus`. To move an application to another device, "
-                "stop it and start it again.",
+                hint="See `iarnet providers gpus`.",
             )
 
     async def _find_problem(self, grants: Sequence[DeviceGrant]) -> str:

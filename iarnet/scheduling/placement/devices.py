@@ -31,7 +31,8 @@ class DeviceAllocator:
     def allocate(self, gpu_millis: int, needs: DeviceNeeds) -> tuple[DeviceGrant, ...] | None:
         """Take the devices for one instance, or return None and take nothing.
 
-        The choice is the best fit: the fullest device with room, then the one with the least memory, then by ID.
+        The choice is the best fit: the fullest device with room, then the one with the least memory, then by ID. A
+        device that is occupied although nothing of it is granted is used by another program, and comes last.
         """
         if not is_grantable_amount(gpu_millis) and self._lists_gpus:
             return None
@@ -73,8 +74,11 @@ class DeviceAllocator:
         fitting = [device for device in suitable if self.get_free_millis(device) >= each]
         if len(fitting) < (count := millis // each):
             return None
-        fitting.sort(key=lambda device: (self._free[device.id], device.memory_bytes, device.id))
+        fitting.sort(key=lambda d: (self._is_used_by_others(d), self._free[d.id], d.memory_bytes, d.id))
         return [DeviceGrant(device_id=device.id, kind=device.kind, millis=each) for device in fitting[:count]]
+
+    def _is_used_by_others(self, device: Device) -> bool:
+        return device.is_occupied and self._free[device.id] == WHOLE_DEVICE_MILLIS
 
     def _describe_supply(self, kind: str, suitable: Sequence[Device]) -> str:
         if not suitable:

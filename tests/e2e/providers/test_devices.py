@@ -105,6 +105,27 @@ def test_replicas_get_their_own_gpus_and_keep_them(node: NodeProcess, repositori
     assert list_holders(node) == {}
 
 
+def test_application_leaves_a_failed_gpu(node: NodeProcess, repositories: Path, dev: Path) -> None:
+    def list_events() -> str:
+        return node.ok("apps", "events", "serving").out
+
+    command = f"""sh -c 'trap exit TERM; echo has $(ls {dev}); sleep 100000 & wait'"""
+    server = worker("model", command, resources="{memory: 16Mi, gpu: 1}")
+    node.ok("deploy", application(repositories / "serving", server).url, "--name", "serving")
+    assert list_holders(node) == {"gpu0": ["serving"]}
+    (dev / "gpu0").rename(dev / "unplugged")
+    try:
+        until(lambda: "has gpu1" in node.cli("logs", "serving").out, "the instance has the other GPU", 120)
+        until(lambda: node.api("GET", "/api/v1/apps/serving").json()["status"] == "running", "the change has ended")
+        assert (list_holders(node), "instance.device-lost" in list_events()) == ({"gpu1": ["serving"]}, True)
+        assert 'iarnet_device_healthy{device="gpu0",provider="local-docker"} 0' in node.api("GET", "/metrics").text
+    finally:
+        (dev / "unplugged").rename(dev / "gpu0")
+        print(list_events())
+        node.ok("apps", "rm", "serving", "--yes")
+    until(lambda: list_devices(node)["gpu0"]["device"]["health"] == "healthy", "the GPU has recovered")
+
+
 def test_attempt_whose_gpu_disappears_ends_and_is_retried_on_another(node: NodeProcess, dev: Path) -> None:
     (id,) = submit(node, describe_holder(1000, retries=1))
     wait_for_output(node, id, "gpu0")

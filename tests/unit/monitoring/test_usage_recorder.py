@@ -1,5 +1,6 @@
 import pytest
 
+from iarnet.models.devices import Device, DeviceGrant
 from iarnet.models.provider import ProviderInfo, UsageSample
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import RecentTraffic, ServiceTraffic
@@ -20,10 +21,10 @@ async def measure(store):
     clock = ManualClock()
     recorder = ProviderUsageRecorder(store, clock)
 
-    async def record(after_s=10, capacity=CAPACITY, **sample):
+    async def record(after_s=10, capacity=CAPACITY, grants=None, **sample):
         clock.advance(after_s)
         samples = [UsageSample(**{"instance": NAME} | sample, time=clock.now)] if sample else []
-        await recorder.record(BOX, capacity, samples, interval_s=10)
+        await recorder.record(BOX, capacity, samples, interval_s=10, grants=grants)
         return (await store.usage.list_reports())[0]
 
     return record
@@ -35,6 +36,19 @@ async def test_rates_need_a_previous_measurement(measure):
     second = await measure(cpu_millis=5, memory_bytes=64, network_rx_bytes=3000, network_tx_bytes=0)
     assert second.applications == Usage(cpu_millis=5, memory_bytes=64, received_bytes_per_s=200, sent_bytes_per_s=0)
     assert (second.over_s, second.machine) == (10, Usage(cpu_millis=700, memory_bytes=900))
+
+
+async def test_gpu_and_storage_usage_have_a_history(measure, store):
+    gpus = tuple(Device(id=id, utilization=busy, used_memory_bytes=800) for id, busy in (("a", 0.5), ("b", 1)))
+    disk = {"total": Resources(storage_bytes=9000), "used": Resources(storage_bytes=4000)}
+    capacity, grants = CAPACITY.model_copy(update=disk | {"devices": gpus}), [DeviceGrant(device_id="a", millis=500)]
+    await measure(capacity=capacity, grants={NAME: grants}, storage_bytes=70)
+    points = [
+        *await store.usage.list_provider_history("box", 15, 0),
+        *await store.usage.list_app_history("shop", 15, 0),
+    ]
+    found = {p.series: [p.values[m] for m in ("gpu_millis", "gpu_memory_bytes", "storage_bytes")] for p in points}
+    assert found == {"machine": [1500, 1600, 4000], "applications": [250, 400, 70], "web": [250, 400, 70]}
 
 
 async def test_counter_reset_leaves_a_gap(measure):

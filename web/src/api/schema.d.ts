@@ -12247,6 +12247,7 @@ export interface components {
          *         memory_bytes: Zero if unknown.
          *         problem: Why it is unhealthy.
          *         utilization: The fraction of recent time in which it was busy, or null if that is not measured.
+         *         used_memory_bytes: The memory that programs have allocated, or null if that is not measured.
          *         parent_id: For a MIG instance, the GPU that it is part of. That GPU is not listed itself.
          *         used_millis: For a peer's device, the thousandths that are granted, except to the tasks of this node.
          */
@@ -12286,6 +12287,8 @@ export interface components {
             problem: string;
             /** Utilization */
             utilization: number | null;
+            /** Used Memory Bytes */
+            used_memory_bytes: number | null;
             /** Parent Id */
             parent_id: string | null;
             /**
@@ -23230,12 +23233,21 @@ export interface components {
          *
          *     `cpu_millis` is in thousandths of a core. `error_share` (0 to 1) and the latencies are null without requests. When
          *     intervals or components are combined, `p95_s` is the mean of their percentiles, weighted by requests.
+         *
+         *     `gpu_millis` is the thousandths of a GPU that were busy. An instance has the part of a GPU's utilization and
+         *     memory that corresponds to its share. Its `storage_bytes` are those of its volumes, writable layer and logs.
          */
         Usage: {
             /** Cpu Millis */
             cpu_millis: number | null;
             /** Memory Bytes */
             memory_bytes: number | null;
+            /** Gpu Millis */
+            gpu_millis: number | null;
+            /** Gpu Memory Bytes */
+            gpu_memory_bytes: number | null;
+            /** Storage Bytes */
+            storage_bytes: number | null;
             /** Received Bytes Per S */
             received_bytes_per_s: number | null;
             /** Sent Bytes Per S */
@@ -23280,6 +23292,12 @@ export interface components {
             cpu_millis: (number | null)[] | null;
             /** Memory Bytes */
             memory_bytes: (number | null)[] | null;
+            /** Gpu Millis */
+            gpu_millis: (number | null)[] | null;
+            /** Gpu Memory Bytes */
+            gpu_memory_bytes: (number | null)[] | null;
+            /** Storage Bytes */
+            storage_bytes: (number | null)[] | null;
             /** Received Bytes Per S */
             received_bytes_per_s: (number | null)[] | null;
             /** Sent Bytes Per S */

@@ -186,3 +186,12 @@ def test_refusal_of_one_device_does_not_cover_other_tasks() -> None:
 def test_spec_that_cannot_be_honored_is_invalid(fields: dict[str, Any], text: str) -> None:
     with pytest.raises(ValidationError, match=text):
         TaskSpec.model_validate({"image": "busybox"} | fields)
+
+
+@pytest.mark.parametrize("usage", [{"utilization": 1.0}, {"utilization": 0.0, "used_memory_bytes": 30 * GIB}])
+def test_gpu_that_another_program_occupies_is_granted_last(usage: dict[str, float]) -> None:
+    gpus = [build_gpu("a", **usage), build_gpu("b", utilization=0.0, used_memory_bytes=GIB // 2)]
+    allocator = DeviceAllocator(gpus)
+    assert [grant.device_id for _ in gpus for grant in allocator.allocate(1000, DeviceNeeds()) or ()] == ["b", "a"]
+    shared = DeviceAllocator(gpus, [DeviceGrant(device_id="a", millis=500)])
+    assert shared.allocate(500, DeviceNeeds()) == (DeviceGrant(device_id="a", millis=500),)

@@ -5,7 +5,9 @@ import { useT } from "./locales";
 import { getRefreshInterval, RangeControl, useUsageRange } from "./RangeControl";
 import { TimeSeriesChart } from "./TimeSeriesChart";
 
-/** Show a provider's CPU, memory and network history with a choice of range. It fits a card or a dialog. */
+type Metric = keyof Schemas["Usage"];
+
+/** Show a provider's usage history with a choice of range. It fits a card or a dialog. */
 export function ProviderUsageChart({ providerId }: { providerId: string }) {
   const [range, setRange] = useUsageRange();
   const query = useQuery({
@@ -31,9 +33,9 @@ export function ProviderUsageChart({ providerId }: { providerId: string }) {
 
 function Charts({ history }: { history: Schemas["UsageHistory"] }) {
   const t = useT();
-  const getValues = (name: string, metric: Exclude<keyof Schemas["UsageSeries"], "name" | "replica">) =>
+  const getValues = (name: string, metric: Metric) =>
     history.series.find((series) => series.name === name)?.[metric] ?? [];
-  const compare = (metric: "cpu_millis" | "memory_bytes") =>
+  const compare = (metric: Metric) =>
     (["applications", "machine"] as const).map((name) => ({ label: t(name), values: getValues(name, metric) }));
   const network = [
     { label: t("received"), values: getValues("applications", "received_bytes_per_s") },
@@ -44,10 +46,17 @@ function Charts({ history }: { history: Schemas["UsageHistory"] }) {
     { label: t("memory"), unit: "bytes", series: compare("memory_bytes") },
     { label: t("network"), unit: "bytesPerSecond", series: network },
   ] as const;
+  const optional = (
+    [
+      { label: t("gpu"), unit: "gpus", series: compare("gpu_millis") },
+      { label: t("gpuMemory"), unit: "bytes", series: compare("gpu_memory_bytes") },
+      { label: t("storage"), unit: "bytes", series: compare("storage_bytes") },
+    ] as const
+  ).filter(({ series }) => series.some(({ values }) => values.length));
   return (
     <div className="grid grid-cols-1 gap-4 @4xl:grid-cols-3">
-      {charts.map((chart) => (
-        <div key={chart.unit}>
+      {[...charts, ...optional].map((chart) => (
+        <div key={chart.label}>
           <p className="mb-2 text-[13px] font-medium">{chart.label}</p>
           <TimeSeriesChart {...chart} times={history.times} height={140} />
         </div>

@@ -13,6 +13,7 @@ export interface ChartSeries {
 /** How values are formatted, and the least that the y-axis shows, so that noise does not fill the chart. */
 export const UNITS = {
   millicores: { format: (value: number) => formatNumber(value / 1000, value < 1000 ? 3 : 2), minimumTop: 10 },
+  gpus: { format: (value: number) => `${formatNumber(value / 10, 0)}%`, minimumTop: 1000 },
   bytes: { format: formatBytes, minimumTop: 1024 ** 2 },
   bytesPerSecond: { format: (value: number) => `${formatBytes(value)}/s`, minimumTop: 1024 },
   perSecond: { format: (value: number) => `${formatNumber(value, value < 10 ? 2 : 1)}/s`, minimumTop: 1 },

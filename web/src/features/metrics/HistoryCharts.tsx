@@ -18,6 +18,13 @@ export function HistoryCharts({ history, component }: { history: Schemas["UsageH
     const byColor = (...lists: ChartSeries[][]) => lists.flat().sort((a, b) => (a.color ?? 0) - (b.color ?? 0));
     const network = byColor(select("received_bytes_per_s", "received"), select("sent_bytes_per_s", "sent"));
     const latency = byColor(select("mean_s", "mean"), select("p95_s", "p95"));
+    const optional = (
+      [
+        { key: "gpu", unit: "gpus", series: select("gpu_millis"), empty: "notMeasured" },
+        { key: "gpuMemory", unit: "bytes", series: select("gpu_memory_bytes"), empty: "notMeasured" },
+        { key: "storage", unit: "bytes", series: select("storage_bytes"), empty: "notMeasured" },
+      ] as const
+    ).filter(({ series }) => series.length);
     return [
       { key: "cpu", unit: "millicores", series: select("cpu_millis"), empty: "notMeasured" },
       { key: "memory", unit: "bytes", series: select("memory_bytes"), empty: "notMeasured" },
@@ -25,6 +32,7 @@ export function HistoryCharts({ history, component }: { history: Schemas["UsageH
       { key: "requests", unit: "perSecond", series: select("requests_per_s"), empty: "noRequests" },
       { key: "errors", unit: "fraction", series: select("error_share"), empty: "noRequests" },
       { key: "latency", unit: "seconds", series: latency, empty: "noRequests" },
+      ...optional,
     ] as const;
   }, [history, component, t]);
   return (
