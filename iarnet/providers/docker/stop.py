@@ -39,12 +39,12 @@ class ContainerStopper:
         id = container["Id"]
         grace_period_s = container["Config"].get("StopTimeout")
         grace_period_s = int(DEFAULT_STOP_GRACE_PERIOD_S) if grace_period_s is None else grace_period_s
-        if self._has_just_started(container):
-            await self._signal_early(id, container["Config"].get("StopSignal") or "SIGTERM")
-        elif grace_period_s and _has_process_group(container):
+        if grace_period_s and _has_process_group(container):
             async with terminate_process_group(partial(open_exec_session, self._engine, id)) as is_signaled:
                 if is_signaled:
                     return await self._kill_after(id, grace_period_s)
+        if self._has_just_started(container):
+            await self._signal_early(id, container["Config"].get("StopSignal") or "SIGTERM")
         deadline = time.monotonic() + grace_period_s
         await none_if_not_found(self._engine.call(lambda c: c.stop(id, timeout=grace_period_s)))
         if not container["State"]["Running"] or time.monotonic() < deadline:
