@@ -26,6 +26,7 @@ def test_allows_an_ordinary_instance() -> None:
         "capabilities": sorted(UNPRIVILEGED_CAPABILITIES),
         "volumes": [{"name": "data", "path": "/data", "key": "db/image.0.var-lib-0a1b2c3d", "seed": "directory"}],
         "health": {"type": "http", "path": "/health?deep=1"},
+        "mounts": [{"resource": "uploads", "key": "server/data", "path": "/uploads"}],
         "container": container,
     }
     assert find_spec_refusal(InstanceSpec.model_validate(SPEC | fields)) is None
@@ -39,6 +40,8 @@ def test_allows_an_ordinary_instance() -> None:
         ({"resources": {}}, "resources.memory"),
         ({"volumes": [{"name": "a", "path": "/a", "seed": "file"}]}, "volumes"),
         ({"volumes": [{"name": "a", "path": "/a", "key": "../../etc"}]}, "volumes"),
+        ({"mounts": [{"resource": "a", "key": "../../etc", "path": "/a"}]}, "mounts"),
+        ({"host_mounts": [{"source": "/srv/data", "path": "/a"}]}, "host_mounts"),
         ({"image_volumes": {"keys": {"/a": "a/b/c"}}}, "image_volumes"),
         ({"image_volumes": {"owner": "../x"}}, "image_volumes"),
         ({"health": {"type": "http", "path": "/ HTTP/1.1\r\nHost: x"}}, "health.path"),
