@@ -20,7 +20,7 @@ class HostDirectories:
         return tuple(self._roots)
 
     def for_borrowers(self) -> "HostDirectories":
-        """Return those that other members may mount."""
+        """Return the directories that other members may mount."""
         lent = HostDirectories()
         lent._roots = {each: root for each, root in self._roots.items() if each.peers}
         return lent

@@ -81,6 +81,12 @@ def get_last_attempt(node: NodeProcess) -> Any:
     return node.api("GET", "/api/v1/tasks?limit=1").json()["tasks"][0]["attempts"][-1]
 
 
+def read_file(node: ClusterNode, label: str, path: str) -> list[str]:
+    """Return the words of a file in the only running container that has a label."""
+    (id,) = node.engine.docker("ps", "-q", f"--filter=label=iarnet.{label}").split()
+    return node.engine.docker("exec", id, "cat", path).split()
+
+
 def list_copies(node: ClusterNode) -> list[str]:
     return node.engine.docker("volume", "ls", "-q", f"--filter=label=iarnet.component={COPY_COMPONENT}").split()
 
@@ -117,8 +123,7 @@ def test_writers_follow_their_volume_and_keep_it_from_being_replaced(site: Site,
 
     hub.ok("deploy", application(tmp_path / "viewer", worker("web")).url, "--name", "result-viewer")
     hub.ok("resources", "bind", "-a", "result-viewer", "results")
-    (container,) = site.far.list_containers("result-viewer")
-    assert site.far.engine.docker("exec", container, "cat", "/mnt/results/a").split() == ["one", "two"]
+    assert read_file(site.far, "app=result-viewer", "/mnt/results/a") == ["one", "two"]
 
 
 def test_readers_elsewhere_share_a_copy_that_never_changes_under_them(site: Site) -> None:
@@ -139,8 +144,7 @@ def test_readers_elsewhere_share_a_copy_that_never_changes_under_them(site: Site
 
     run(hub, "echo two > /data/a", *write)
     assert run(hub, "cat /data/a", *read) == "two"
-    (container,) = (name for name in far.list_containers() if first in name)
-    assert far.engine.docker("exec", container, "cat", "/data/a").strip() == "one"
+    assert read_file(far, f"component={first}", "/data/a") == ["one"]
     hub.ok("tasks", "stop", first)
     run(hub, "echo three > /data/a", *write)
     assert run(hub, "cat /data/a", *read) == "three"
