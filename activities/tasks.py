@@ -7,6 +7,8 @@ from temporalio import activity
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
+from activities.errors import may_be_last_attempt
+from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable
 from iarnet.models.access import ACTOR_MEMO_KEY
@@ -85,6 +87,12 @@ class TaskActivities:
     async def submit_claim(self, request: SubmitClaimInput) -> None:
         """Queue the claim of a workflow that was started directly in Temporal."""
         await ClaimService(self._service).create(request.spec, request.actor, claim_id=request.id)
+
+    @activity.defn
+    async def build_task_image(self, build_id: str) -> None:
+        """Build the image for which a task or an array waits. A failed build fails the tasks, not the activity."""
+        async with auto_heartbeat():
+            await self._service.builds.build(build_id, may_be_last_attempt)
 
     @activity.defn
     async def stop_task(self, task_id: str) -> None:

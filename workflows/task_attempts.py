@@ -6,7 +6,7 @@ from typing import Any
 
 from temporalio import workflow
 
-from activities.options import LOCAL_ACTIVITY_OPTIONS, RUN_TASK_OPTIONS, provider_watch_task_queue
+from activities.options import LOCAL_ACTIVITY_OPTIONS, RUN_TASK_OPTIONS, build_task_queue, provider_watch_task_queue
 from activities.tasks import TaskActivities
 from iarnet.models.task import AttemptStep, TaskNotice, TaskResult
 from workflows.runtime.cancellation import raise_if_cancelled, shield_from_cancel
@@ -25,9 +25,13 @@ class TaskAttempts:
     def __init__(self) -> None:
         self._node = ""
         self._is_allocation = False
+        self._build: TaskNotice | None = None
 
     def accept(self, notice: TaskNotice) -> None:
-        """Note that the row has been assigned, has finished without running, or waits."""
+        """Note that the row has been assigned, has finished without running, needs its image, or waits."""
+        if notice.build_id:
+            self._build = notice
+            return
         self._node = notice.node or self._node
         self._is_allocation |= notice.is_allocation
         if notice.message:
@@ -52,7 +56,7 @@ class TaskAttempts:
         await submission
         attempts = 0
         while attempts < _ATTEMPTS_PER_RUN or self._node:
-            await workflow.wait_condition(lambda: bool(self._node))
+            await self._wait_for_assignment()
             node, self._node = self._node, ""
             workflow.set_current_details(f"Running through node {node}")
             result = await self._run_step(task_id, node, "run" if self._is_allocation else "prepare")
@@ -63,6 +67,22 @@ class TaskAttempts:
                 return result
             attempts += 1
         return None
+
+    async def _wait_for_assignment(self) -> None:
+        """Wait until a node has to run the next step, and meanwhile build the image if the row has a source."""
+        while True:
+            await workflow.wait_condition(lambda: bool(self._node or self._build))
+            build, self._build = self._build, None
+            if build is None:
+                return
+            workflow.set_current_details(f"Building the image on node {build.node}")
+            await workflow.execute_activity_method(
+                TaskActivities.build_task_image,
+                build.build_id,
+                task_queue=build_task_queue(build.node),
+                summary="fetch, analyze and build the source",
+                **RUN_TASK_OPTIONS,
+            )
 
     async def _run_step(self, task_id: str, node: str, step: AttemptStep) -> TaskResult:
         method, summary = _STEPS[step]

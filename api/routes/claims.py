@@ -8,6 +8,8 @@ from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep, authorize_specs
+from api.secret_scope import SecretScopeDep
+from api.validation.git_sources import resolve_task_source
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken, QuotaExceeded
 from iarnet.models.base import Value
 from iarnet.models.claim import Claim, ClaimSubmission
@@ -56,10 +58,13 @@ async def create_claim(
     principal: PrincipalDep,
     project: ProjectDep,
     key: IdempotencyKeyDep,
+    scope: SecretScopeDep,
 ) -> Claim:
     """Queue a container that is kept running until it is released. One that can never fit is refused."""
     authorize_specs(principal, [submission.spec.container], project)
-    return await claims.create(submission.spec, principal.name, key, project=project)
+    container = await resolve_task_source(scope, submission.spec.container)
+    spec = submission.spec.model_copy(update={"container": container})
+    return await claims.create(spec, principal.name, key, project=project)
 
 
 @router.get(

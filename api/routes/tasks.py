@@ -12,7 +12,9 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.secret_scope import SecretScopeDep
 from api.streaming.sse import sse_openapi_responses, sse_response
+from api.validation.git_sources import resolve_task_source
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -51,7 +53,7 @@ class TaskPage(TaskList):
 
 
 class TaskQueue(TaskList):
-    """The queued tasks in the order in which they are served, followed by those that wait for dependencies."""
+    """The queued tasks in the order in which they are served, followed by the blocked ones."""
 
     active: int
     max_concurrent: int
@@ -100,9 +102,11 @@ async def submit_tasks(
     principal: PrincipalDep,
     project: ProjectDep,
     key: IdempotencyKeyDep,
+    scope: SecretScopeDep,
 ) -> TaskList:
     """Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused."""
     authorize_specs(principal, submission.tasks, project)
+    submission = TaskSubmission(tasks=tuple([await resolve_task_source(scope, spec) for spec in submission.tasks]))
     return TaskList(tasks=await tasks.submit(submission, principal.name, project, key=key))
 
 

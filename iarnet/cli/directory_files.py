@@ -17,7 +17,9 @@ from iarnet.sources.directory_tree import DirectoryTree
 
 IGNORE_FILE = ".iarnetignore"
 ENV_FILES = (".env", ".env.local", ".env.*.local")
-_DEFAULT_PATTERNS = ("node_modules/", ".venv/", "__pycache__/", ".DS_Store", ".iarnet/", *ENV_FILES)
+OUTPUT_MARKER = ".iarnet-outputs"
+"""The file that marks a directory as holding the outputs of tasks, which are no source code."""
+_DEFAULT_PATTERNS = ("node_modules/", ".venv/", "__pycache__/", ".DS_Store", ".iarnet/", OUTPUT_MARKER, *ENV_FILES)
 
 
 class LocalFile(NamedTuple):
@@ -65,6 +67,17 @@ def open_directory_tree(root: Path, environ: Mapping[str, str]) -> DirectoryTree
     return DirectoryTree(root, only=[each.path for each in list_directory_files(root, environ).files])
 
 
+def mark_output_directory(directory: Path, root: Path) -> None:
+    """Create a directory for outputs, and keep it out of the uploads of `root` if it is below that."""
+    if root in directory.resolve().parents:
+        try:
+            directory.mkdir(parents=True, exist_ok=True)
+            (directory / OUTPUT_MARKER).touch()
+        except OSError as error:
+            message = f"Cannot write to {directory}: {error.strerror}."
+            raise InvalidInput(message, where=str(directory), hint="Check the path.") from None
+
+
 def read_link(path: Path) -> bytes:
     """Return the target of a link inside the directory, as a relative path."""
     return os.fsencode(Path(os.path.relpath(os.path.realpath(path), path.parent)).as_posix())
@@ -90,7 +103,8 @@ class _Scanner:
             status, name = path.lstat(), path.relative_to(self.found.root).as_posix()
             suffix = "/" * stat.S_ISDIR(status.st_mode)
             decision = _match(own, path, suffix)
-            is_ignored_by_git = decision is None and bool(only_tracked or _match(git, path, suffix))
+            is_output = bool(suffix) and os.path.exists(path / OUTPUT_MARKER)
+            is_ignored_by_git = decision is None and bool(only_tracked or is_output or _match(git, path, suffix))
             if decision or (is_ignored_by_git and path not in self.tracked):
                 self.found.ignored.append(name + suffix)
             elif stat.S_ISREG(status.st_mode):

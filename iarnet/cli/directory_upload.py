@@ -10,6 +10,7 @@ from iarnet.cli.client import ApiClient
 from iarnet.cli.directory_files import (
     ENV_FILES,
     IGNORE_FILE,
+    OUTPUT_MARKER,
     DirectoryFiles,
     LocalFile,
     build_read_error,
@@ -29,19 +30,22 @@ _NAMED_PATHS = 5
 _DEPLOYED_ENV_FILES = (".env.production", ".env.prod", ".env.staging")
 
 
-def upload_directory(session: CliSession, client: ApiClient, root: Path) -> str:
-    """Upload a directory to the client's project, say what is sent, and return its commit.
+def upload_directory(session: CliSession, client: ApiClient, root: Path, *, is_task: bool = False) -> str:
+    """Upload the code of an application or a task to the client's project, say what is sent, and return its commit.
 
     Raises:
         InvalidInput: The directory is empty or unreadable, or contains the user's home directory.
         SourceTooLarge: It exceeds the node's limits. Nothing has been sent.
     """
+    hint = "Change to the application's directory, or name an application with -a APP."
+    hint = "Name the directory that has the code." if is_task else hint
     if Path(session.environ.get("HOME") or Path.home()).resolve().is_relative_to(root):
-        hint = "Change to the application's directory, or name an application with -a APP."
         raise InvalidInput("Your home directory is never uploaded.", where=str(root), hint=hint)
     selected = list_directory_files(root, session.environ)
+    if not selected.files:
+        raise InvalidInput("The directory has no files that are not ignored.", where=str(root), hint=hint)
     _check_files(selected, client.get("uploads", "limits"))
-    _print_selection(session, selected)
+    _print_selection(session, selected, "--env-file or --secret" if is_task else "--secret-env-file")
     blobs = {file: _hash_file(root, file) for file in selected.files}
     state = client.post("uploads", body={"files": [file._asdict() | {"blob": id} for file, id in blobs.items()]})
     by_blob = {id: file for file, id in blobs.items()}
@@ -55,11 +59,26 @@ def upload_directory(session: CliSession, client: ApiClient, root: Path) -> str:
     return state["commit"]
 
 
+def list_ignored_inputs(session: CliSession, root: Path) -> set[Path]:
+    """Return the topmost ignored paths in a directory that is a task's input, and say how many files they hold.
+
+    Raises:
+        InvalidInput: All of its files are ignored, or it is unreadable.
+    """
+    selected = list_directory_files(root.resolve(), session.environ)
+    names = [name for name in selected.ignored if name != OUTPUT_MARKER]
+    count = sum(sum(len(files) for _, _, files in os.walk(root / name)) if name[-1] == "/" else 1 for name in names)
+    hint = f"To send some of them, add a line such as `!*.csv` to {root / IGNORE_FILE}."
+    if count and all(PurePosixPath(file.path).name in (".gitignore", ".gitkeep") for file in selected.files):
+        raise InvalidInput(f"All files in {root} are ignored: {_abbreviate(names)}", where=str(root), hint=hint)
+    if count:
+        left_out = f"Left out {count:,} ignored file{'s' * (count != 1)} of {root}: {_abbreviate(names)}"
+        session.output.print_note(f"{left_out}\n{hint}", style="yellow")
+    return {root / name for name in selected.ignored}
+
+
 def _check_files(selected: DirectoryFiles, limits: schemas.UploadLimits) -> None:
     files, where = selected.files, str(selected.root)
-    if not files:
-        hint = "Change to the application's directory, or name an application with -a APP."
-        raise InvalidInput("The directory has no files that are not ignored.", where=where, hint=hint)
     if path := next((f.path for f in files if f.path.encode(errors="ignore").decode() != f.path), None):
         raise InvalidInput(f"The name {path!a} is not UTF-8.", where=where, hint="Rename the file.")
     has_too_many = len(files) > limits["max_files"]
@@ -74,20 +93,20 @@ def _check_files(selected: DirectoryFiles, limits: schemas.UploadLimits) -> None
     raise SourceTooLarge(
         f"The directory has {_count(files)}, and the node accepts {limit}. The largest parts are {largest}.",
         where=where,
-        hint=f"List what the application does not need in {IGNORE_FILE}"
+        hint=f"List what the code does not need in {IGNORE_FILE}"
         + ("." if has_too_many else ", or raise git.max_upload_size on the node."),
     )
 
 
-def _print_selection(session: CliSession, selected: DirectoryFiles) -> None:
+def _print_selection(session: CliSession, selected: DirectoryFiles, env_option: str) -> None:
     note = session.output.print_note
     note(f"Uploading {selected.root}: {_count(selected.files)}.")
     if selected.ignored:
         note(f"Ignored: {_abbreviate(selected.ignored)}")
     if env := next((path for path in selected.ignored if any(map(PurePosixPath(path).match, ENV_FILES))), None):
-        note(f"To set the variables of {env}, pass it with --secret-env-file.")
+        note(f"To set the variables of {env}, pass it with {env_option}.")
     if env := next((f.path for f in selected.files if PurePosixPath(f.path).name in _DEPLOYED_ENV_FILES), None):
-        note(f"warning: {env} is uploaded. If it has secrets, ignore it, and pass it with --secret-env-file.")
+        note(f"warning: {env} is uploaded. If it has secrets, ignore it, and pass it with {env_option}.")
     if links := selected.outside_links:
         note(f"warning: Links that leave the directory are not sent: {_abbreviate(links)}", style="yellow")
 

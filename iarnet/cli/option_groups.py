@@ -8,17 +8,20 @@ from typing import Any
 
 
 def expand_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Replace the command's keyword parameter whose type is a dataclass with the fields of that class."""
+    """Replace each keyword parameter of the command whose type is a dataclass with the fields of that class."""
     own = inspect.signature(command).parameters
-    (group,) = (each for each in own.values() if is_dataclass(each.annotation))
-    shared = inspect.signature(group.annotation).parameters
+    names = [name for name, each in own.items() if is_dataclass(each.annotation)]
+    groups = {name: inspect.signature(own[name].annotation).parameters for name in names}
 
     @wraps(command)
     def run_command(**arguments: Any) -> None:
-        options = group.annotation(**{name: arguments.pop(name) for name in shared})
-        command(**arguments, **{group.name: options})
+        options = {
+            group: own[group].annotation(**{name: arguments.pop(name) for name in shared})
+            for group, shared in groups.items()
+        }
+        command(**arguments, **options)
 
-    parameters = [each for name in own for each in (shared.values() if name == group.name else [own[name]])]
+    parameters = [each for name in own for each in (groups[name].values() if name in groups else [own[name]])]
     run_command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
     run_command.__annotations__ = {each.name: each.annotation for each in parameters}
     return run_command

@@ -12,6 +12,7 @@ from pydantic import BaseModel, ValidationError
 from iarnet.analysis.declarations.yaml_tree import YamlNode, parse_yaml
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import QUANTITIES, SpecFields, merge_fields, parse_quantity, parse_volume, render_template
+from iarnet.cli.task_sources import SourceOptions, is_git_url
 from iarnet.cli.task_transfer import resolve_local_path, upload_input
 from iarnet.cli.variables import STDIN, read_text
 from iarnet.errors import InvalidComponent, InvalidInput, NotFound
@@ -31,8 +32,10 @@ _TEXT_KEYS = {
 }
 
 
-def read_task_file(session: CliSession, path: str) -> list[SpecFields]:
-    """Read the specs in a task file, or in standard input if `path` is `-`, and upload their inputs.
+def read_task_file(session: CliSession, path: str, output: str | None = None) -> list[SpecFields]:
+    """Read the specs in a task file, or in standard input if `path` is `-`, and upload their inputs and sources.
+
+    The directory `output` is left out of the sources.
 
     Raises:
         InvalidInput: The file is unreadable or invalid. The error names the line.
@@ -43,7 +46,8 @@ def read_task_file(session: CliSession, path: str) -> list[SpecFields]:
         if listed is None or not (nodes := listed.items("tasks")):
             raise root.error("The file has no `tasks`.")
         base = session.cwd if path == STDIN else resolve_local_path(session, path).parent
-        return [_read_task(session, node, base) for node in nodes]
+        directory = resolve_local_path(session, output) if output else None
+        return [_read_task(session, node, base, directory) for node in nodes]
 
 
 def read_template_file(session: CliSession, path: str) -> dict[str, Any]:
@@ -51,6 +55,13 @@ def read_template_file(session: CliSession, path: str) -> dict[str, Any]:
     with _open_yaml(session, path) as root:
         entries = _read_mapping(root, "The template", (_SPEC_KEYS - {"inputs"}) | {"description", "parameters"})
         spec = _convert_spec(entries)
+        if "source" in entries:
+            text, options = _read_source(entries["source"])
+            if not is_git_url(text):
+                raise entries["source"].error(
+                    "The source of a template must be a Git URL, because an upload expires."
+                )
+            spec["source"] = options.read_source(session, text, session.cwd)
         _validate(TaskSpec, spec, root)
         body: dict[str, Any] = {"spec": spec}
         if "description" in entries:
@@ -100,13 +111,29 @@ def _read_mapping(node: YamlNode, label: str, keys: set[str]) -> dict[str, YamlN
     return entries
 
 
-def _read_task(session: CliSession, node: YamlNode, base: Path) -> SpecFields:
+def _read_task(session: CliSession, node: YamlNode, base: Path, output: Path | None) -> SpecFields:
     entries = _read_mapping(node, "A task", _SPEC_KEYS | {"template", "parameters"})
     spec = merge_fields(_render_base(session, entries), _convert_spec(entries))
+    if "source" in entries:
+        text, options = _read_source(entries["source"])
+        try:
+            spec["source"] = options.read_source(session, text, base, output)
+        except NotFound as error:
+            raise entries["source"].error(error.message, "Name a directory or a Git URL.") from None
     if "inputs" in entries:
         spec["inputs"] = [_read_input(session, each, base) for each in entries["inputs"].items("inputs")]
     _validate(TaskSpec, spec, node)
     return spec
+
+
+def _read_source(node: YamlNode) -> tuple[str, SourceOptions]:
+    """Return the Git URL or the directory of a source, and its other keys."""
+    keys = {"url", "ref", "credential", "subdir"}
+    entries = _read_mapping(node, "A source", keys) if isinstance(node.value, dict) else {"url": node}
+    given = {key: each.text(key) for key, each in entries.items()}
+    if not (text := given.pop("url", "")):
+        raise node.error("A source needs a directory or a Git URL.", "For example: `source: .`")
+    return text, SourceOptions(**given)
 
 
 def _read_input(session: CliSession, node: YamlNode, base: Path) -> SpecFields:

@@ -57,7 +57,7 @@ def upload_input(session: CliSession, path: Path, name: str = "") -> SpecFields:
     with _translate_os_errors("read", path):
         try:
             root = _describe_file(path, "", path.stat())
-            files = file_archive.arrange_files(_list_files(path) if root.type == "directory" else [], limits)
+            files = file_archive.arrange_files(_list_files(session, path) if root.type == "directory" else [], limits)
             file_archive.require_size(root.size_bytes, limits)
         except PayloadTooLarge as error:
             error.where = str(path)
@@ -149,10 +149,13 @@ def _normalize_name(name: str) -> str:
     return name
 
 
-def _list_files(root: Path) -> Iterator[TaskFile]:
-    pending = [root]
+def _list_files(session: CliSession, root: Path) -> Iterator[TaskFile]:
+    # Imported lazily: only a directory has ignore files.
+    from iarnet.cli.directory_upload import list_ignored_inputs
+
+    pending, ignored = [root], list_ignored_inputs(session, root)
     while pending:
-        for path in pending.pop().iterdir():
+        for path in (each for each in pending.pop().iterdir() if each.name != ".git" and each not in ignored):
             yield (file := _describe_file(path, path.relative_to(root).as_posix(), path.lstat()))
             if file.type == "directory":
                 pending.append(path)

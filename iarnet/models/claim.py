@@ -15,7 +15,7 @@ ClaimPhase = Literal["Pending", "Scheduled", "Running", "Terminating", "Failed",
 
 CONTAINER_FIELDS = frozenset(
     {"name", "image", "command", "entrypoint", "env", "secrets", "working_dir", "user", "stop_grace_period_s"}
-    | {"shm_bytes", "pids_limit", "options", "volumes"}
+    | {"source", "shm_bytes", "pids_limit", "options", "volumes"}
     | {"resources", "devices", "placement", "priority", "preemptible", "allocation"}
 )
 """The fields of a `TaskSpec` that apply to a claim."""

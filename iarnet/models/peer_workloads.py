@@ -45,6 +45,7 @@ _SPEC_FIELDS = (
     "mounts",  # the provider finds only the borrower's own volumes
     "host_mounts",  # the provider checks them against the directories that its owner lends
     "image_pin",  # selects one of the borrower's own images by name, never by ID
+    "image_app",  # only for a task, which can name none but the borrower's own images
     *("priority", "preemptible", "is_claim", "project", "max_price"),
 )
 _VOLUME_FIELDS = ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key")
@@ -179,6 +180,8 @@ def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
     is_helper = is_volume_helper(spec.name) and spec.workload == "container"
     if is_task_app(spec.app) and spec.kind != "job" and not is_helper:
         yield Refusal("kind", "a task that is not a job")
+    if spec.image_app and not is_task_app(spec.app):
+        yield Refusal("image_app", "the option image_app")
     if spec.allocation and not is_task_app(spec.app):
         yield Refusal("allocation", "an allocation for anything but a task")
     if is_task_app(spec.app) and is_allocation_name(spec.name):

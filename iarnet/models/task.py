@@ -25,6 +25,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task_container import TaskContainerOptions, compute_pids_limit
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
+from iarnet.models.task_source import TaskBuild, TaskSource
 from iarnet.models.task_volumes import MAX_TASK_VOLUMES, TaskVolume, require_separate_paths
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
 from iarnet.models.workload import WorkloadType, build_job_instance_name, build_task_instance_name
@@ -42,7 +43,7 @@ TaskKind = Literal["task", "claim", "allocation"]
 """A `task` runs to completion, a `claim` is a container that is kept running, and an `allocation` has no instance."""
 TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]
 TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | TaskOutcome
-"""`blocked` waits for dependencies, and `queued` for capacity. `skipped` means that a dependency did not succeed."""
+"""`blocked` waits for dependencies or its build, and `queued` for capacity. `skipped` follows a failed dependency."""
 
 AttemptStep = Literal["prepare", "run", "collect"]
 """`prepare` ends once the instance has started, and `run` once it has exited. `collect` saves what it has left."""
@@ -87,6 +88,7 @@ class TaskSpec(Value):
     Attributes:
         name: Names the task in listings, and in `depends_on` of the same submission.
         image: A container image, or the disk image of a virtual machine. A process has none.
+        source: The code from which a container's image is built, in place of `image`.
         command: The argument vector. Empty selects the image's default.
         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
@@ -112,6 +114,7 @@ class TaskSpec(Value):
     name: ComponentName | None = None
     type: WorkloadType = "container"
     image: _Reference = Field(default="", examples=["busybox:stable"])
+    source: TaskSource | None = None
     command: tuple[_Argument, ...] = Field(default=(), max_length=1024, examples=[["echo", "hello"]])
     entrypoint: tuple[_Argument, ...] | None = Field(default=None, max_length=64)
     env: dict[EnvName, _Argument] = Field(default={}, max_length=256)
@@ -182,8 +185,10 @@ class TaskSpec(Value):
     def _require_applicable_fields(self) -> Self:
         if self.type == "process" and not self.command:
             raise ValueError("a process needs a command")
-        if self.type != "process" and not self.image:
+        if self.type != "process" and not (self.image or self.source):
             raise ValueError(f"a task of type {self.type} needs an image")
+        if self.image and self.source:
+            raise ValueError("image and source exclude each other")
         for name in _INAPPLICABLE_FIELDS[self.type]:
             if getattr(self, name) != TaskSpec.model_fields[name].default:
                 raise ValueError(f"{name} does not apply to a task of type {self.type}")
@@ -219,6 +224,7 @@ _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
     "container": ("vm", "ports"),
     "process": (
         "image",
+        "source",
         "entrypoint",
         "user",
         "working_dir",
@@ -229,7 +235,7 @@ _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
         "options",
         "volumes",
     ),
-    "vm": ("entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options", "volumes"),
+    "vm": ("source", "entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options", "volumes"),
 }
 
 
@@ -321,6 +327,7 @@ class Task(Value):
         claim: Set exactly for the kind `claim`, which keeps only its last attempts.
         job: Set if it runs a scheduled job or a one-off command of an application.
         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
+        build: Set if the spec has a source.
         terms: Set for the kind `allocation`.
         dependencies: The IDs of the tasks that must succeed first.
         inputs: The stored files that `spec.inputs` stands for.
@@ -341,6 +348,7 @@ class Task(Value):
     claim: ClaimState | None = None
     job: JobRun | None = None
     spec: TaskSpec
+    build: TaskBuild | None = None
     terms: AllocationTerms | None = None
     dependencies: tuple[str, ...] = ()
     inputs: tuple[ResolvedInput, ...] = ()
@@ -364,6 +372,21 @@ class Task(Value):
     def workflow_id(self) -> str:
         """The ID of its workflow."""
         return f"{WORKFLOW_ID_PREFIXES[self.kind]}.{self.id}"
+
+    @property
+    def image(self) -> str:
+        """The image that it runs. That of a source is empty until the build has begun."""
+        return self.build.image if self.build else self.spec.image
+
+    @property
+    def build_id(self) -> str:
+        """The ID of its build, which the elements of an array share."""
+        return self.array_id or self.id
+
+    @property
+    def awaits_build(self) -> bool:
+        """Whether it stays out of the queue until its image has been built."""
+        return self.state == "blocked" and self.build is not None and not self.build.architectures
 
     @property
     def next_instance(self) -> str:
@@ -435,9 +458,13 @@ class SubmitTaskInput(Value):
 
 
 class TaskNotice(Value):
-    """Tells `RunTask` that its task has changed. `node` has to run its next step; empty while the task waits."""
+    """Tells `RunTask` that its task has changed. `node` has to run its next step; empty while the task waits.
+
+    With `build_id`, that step is the build of its image.
+    """
 
     node: str = ""
+    build_id: str = ""
     message: str = ""
     is_allocation: bool = False
 

@@ -45,6 +45,8 @@ class TaskTemplateDefinition(Value):
         for name in ("depends_on", "inputs"):
             if getattr(self.spec, name):
                 raise ValueError(f"{name} does not apply to a template; add it when you run the template")
+        if self.spec.source and self.spec.source.is_upload:
+            raise ValueError("the source of a template must be a Git URL, because an upload expires")
         return self
 
     def list_parameters(self) -> dict[str, str | None]:

@@ -1,5 +1,6 @@
 """Kinds of workload, and the reserved application that holds the instances of tasks."""
 
+import hashlib
 import re
 from typing import Literal
 
@@ -13,6 +14,7 @@ TASK_APP = "iarnet-tasks"
 TASK_EPOCH = 1
 """The epoch of every call for a task. An attempt has its own instance name, so nothing needs fencing."""
 
+_TASK_IMAGE_APP = re.compile(rf"{TASK_APP}-[0-9a-f]{{24}}")
 # The name of a replica ends with its revision and its number, so it never matches.
 _JOB_INSTANCE_NAME = re.compile(r"iarnet-job-[0-9a-f]{12}-[0-9]+")
 
@@ -20,6 +22,16 @@ _JOB_INSTANCE_NAME = re.compile(r"iarnet-job-[0-9a-f]{12}-[0-9]+")
 def is_task_app(app: str) -> bool:
     """Return whether an application name is reserved for tasks."""
     return app == TASK_APP
+
+
+def name_task_image_app(project: str) -> str:
+    """Return the application name under which a project's tasks are built, which keeps their images private."""
+    return f"{TASK_APP}-{hashlib.sha256(project.encode()).hexdigest()[:24]}"
+
+
+def is_task_image_app(app: str) -> bool:
+    """Return whether an application name is reserved for the images of a project's tasks."""
+    return _TASK_IMAGE_APP.fullmatch(app) is not None
 
 
 def build_task_instance_name(task_id: str, attempt: int) -> str:

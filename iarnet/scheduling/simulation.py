@@ -25,11 +25,10 @@ from iarnet.scheduling.placement.filters import find_provider_rejection
 from iarnet.scheduling.queue import task_lifecycle as lifecycle
 from iarnet.scheduling.queue.allocation_lifecycle import fail_without_allocation, requeue_allocation
 from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
-from iarnet.scheduling.queue.explanations import build_queued_demand
 from iarnet.scheduling.queue.gang_lifecycle import concerns_gang, settle_gang
 from iarnet.scheduling.queue.preemption import omit_storage, release_leases
 from iarnet.scheduling.queue.quota_admission import require_possible_quota_fit
-from iarnet.scheduling.queue.task_queue import QueueDecision, plan_dispatch, require_possible_fit
+from iarnet.scheduling.queue.task_queue import QueueDecision, build_queued_demand, plan_dispatch, require_possible_fit
 
 _MAX_PASSES = 200
 

@@ -13,10 +13,10 @@ from iarnet.models.task import Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.scheduling.placement.filters import find_provider_rejection, without_cordon
 from iarnet.scheduling.placement.provider_ranks import Ranking
-from iarnet.scheduling.queue.explanations import PassReplay, build_queued_demand
+from iarnet.scheduling.queue.explanations import PassReplay
 from iarnet.scheduling.queue.preemption import Victim, list_leases, name_victim, release_leases, select_victims
 from iarnet.scheduling.queue.task_lifecycle import build_task_lease
-from iarnet.scheduling.queue.task_queue import QueueDecision, plan_dispatch
+from iarnet.scheduling.queue.task_queue import QueueDecision, build_queued_demand, plan_dispatch
 
 _MAX_AHEAD = 10
 _MAX_NAMES = 5

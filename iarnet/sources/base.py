@@ -137,7 +137,7 @@ class UploadRepository(Protocol):
         ...
 
     async def delete_unused(self, *, dry_run: bool = False) -> int:
-        """Delete and count the uploads that are an hour old and that no application or import refers to."""
+        """Delete and count the uploads that are an hour old and that no application, import or task needs."""
         ...
 
 

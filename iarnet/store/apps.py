@@ -12,7 +12,7 @@ from iarnet.models.control import ControlEntry
 from iarnet.models.problem import Problem
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.source import GitSource
-from iarnet.models.workload import is_task_app
+from iarnet.models.workload import is_task_app, is_task_image_app
 from iarnet.store.app_names import claim_app_name, ensure_app_project, filter_by_app_project, read_last_deployment
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -164,7 +164,7 @@ def create_app(
             has adopted.
         InvalidInput: The name is invalid.
     """
-    if is_task_app(name):
+    if is_task_app(name) or is_task_image_app(name):
         raise InvalidInput(f"The name {name} is reserved for tasks.", where="name", hint="Choose another name.")
     if not git.declaration and select_rows(connection, _RESOURCE_NAMES, name=name).first():
         hint = f"Choose another name, or manage it with `iarnet resources show {name}`."

@@ -20,6 +20,7 @@ from iarnet.scheduling.placement.capacity import allocatable_resources, enforced
 from iarnet.scheduling.queue.gang_lifecycle import concerns_gang, settle_gang
 from iarnet.scheduling.queue.preemption import name_victim
 from iarnet.scheduling.queue.quota_admission import require_possible_quota_fit
+from iarnet.scheduling.queue.task_builds import BUILDING, select_retained_builds
 from iarnet.scheduling.queue.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
 from iarnet.store.app_names import filter_by_project, require_project
 from iarnet.store.base import Clock
@@ -49,6 +50,7 @@ _NOTICES = (
 )
 _CLEAR_NOTICE = update(tasks).where(_BY_ID, _task.notice == bindparam("receipt")).values(notice=0)
 _DEPENDENTS = select(task_dependencies.c.task_id)
+_BUILT = _TASKS.where(type_coerce(_task.task, Text).contains('"build":{')).order_by(_task.number.desc())
 
 
 class SqlTaskRepository:
@@ -146,6 +148,25 @@ class SqlTaskRepository:
 
         return await self._database.write_serializable(work)
 
+    async def update_all(self, task_ids: Sequence[str], change: Callable[[Task], Task]) -> None:
+        """Change the tasks in one transaction, and queue those that waited only for their build."""
+        now = self._clock()
+
+        def work(connection: Connection) -> None:
+            for before in filter(None, (_find(connection, id) for id in task_ids)):
+                after = change(before)
+                if before.awaits_build and after.state == "blocked" and not after.awaits_build:
+                    is_blocked = select_rows(connection, _DEPENDENTS, task_id=after.id).first()
+                    state = {"message": _BLOCKED} if is_blocked else {"state": "queued", "message": ""}
+                    after = after.model_copy(update=state)
+                _apply_change(connection, before, after, now)
+
+        await self._database.write_serializable(work)
+
+    async def list_retained_builds(self) -> list[Task]:
+        """Read the tasks that have a build, and select among them."""
+        return await self._database.read(read_retained_builds)
+
     async def set_messages(self, messages: Mapping[str, str]) -> None:
         """Update the messages in one transaction."""
 
@@ -197,6 +218,11 @@ def mark_tasks(connection: Connection, task_ids: Collection[str], preemption: Pr
     return bool(running)
 
 
+def read_retained_builds(connection: Connection) -> list[Task]:
+    """Return the tasks whose images and uploads are kept, in the caller's transaction."""
+    return select_retained_builds(connection.execute(_BUILT).scalars())
+
+
 def insert_tasks(connection: Connection, submitted: Sequence[Task], now: datetime) -> list[Task]:
     """Queue tasks in the caller's transaction. Returns and raises as `TaskRepository.submit`."""
     project = submitted[0].project
@@ -214,8 +240,7 @@ def insert_tasks(connection: Connection, submitted: Sequence[Task], now: datetim
     own = {task.id for task in submitted}
     dependencies = sorted({id for task in submitted for id in task.dependencies} - own)
     earlier = [_require(connection, id, frozenset({project})) for id in dependencies]
-    blocked = {"state": "blocked", "message": _BLOCKED}
-    stored = [task.model_copy(update=blocked) if task.dependencies else task for task in submitted]
+    stored = [*map(_block_if_waiting, submitted)]
     rows = [
         {"id": t.id, "kind": t.kind, "project": t.project, "state": t.state, "notice": 1, "task": t} for t in stored
     ]
@@ -226,6 +251,11 @@ def insert_tasks(connection: Connection, submitted: Sequence[Task], now: datetim
     for dependency in (each for each in earlier if each.is_finished):
         _resolve_dependents(connection, dependency, now)
     return [_require(connection, task.id) for task in stored] if earlier else stored
+
+
+def _block_if_waiting(task: Task) -> Task:
+    message = BUILDING if task.build and not task.build.architectures else _BLOCKED if task.dependencies else ""
+    return task.model_copy(update={"state": "blocked", "message": message}) if message else task
 
 
 def _assign(connection: Connection, assignments: Sequence[TaskAssignment], max_active: int, now: datetime) -> bool:
@@ -295,7 +325,7 @@ def _resolve_dependents(connection: Connection, finished: Task, now: datetime) -
             if dependency.state != "succeeded":
                 pending.append(skip_task(task, dependency, now))
                 _save(connection, pending[-1], notify=True)
-            elif not select_rows(connection, _DEPENDENTS, task_id=task.id).first():
+            elif not (task.awaits_build or select_rows(connection, _DEPENDENTS, task_id=task.id).first()):
                 _save(connection, task.model_copy(update={"state": "queued", "message": ""}), notify=False)
 
 

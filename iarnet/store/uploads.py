@@ -11,12 +11,14 @@ from sqlalchemy import Connection, Row, func, select, tuple_
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.quantity import format_size
 from iarnet.models.upload import Upload
+from iarnet.models.workload import is_task_image_app, name_task_image_app
 from iarnet.sources.base import BlobChunk
 from iarnet.store.apps import read_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.tables import apps, sources, upload_chunks, uploads
+from iarnet.store.tasks import read_retained_builds
 
 _Item = TypeVar("_Item")
 
@@ -26,6 +28,7 @@ _GRACE_PERIOD = timedelta(hours=1)
 
 _chunk = upload_chunks.c
 _UPLOADS = select(uploads.c.upload)
+_PROJECTS = select(uploads.c.project).distinct()
 _ALL_BLOBS = select(_chunk.blob).distinct()
 _COMPLETE_BLOBS = select(_chunk.blob).where(_chunk.is_last)
 _CHUNK_SIZES = select(_chunk.blob, _chunk.position, func.length(_chunk.data)).order_by(_chunk.blob, _chunk.position)
@@ -44,8 +47,14 @@ class SqlUploadRepository:
         self._clock = clock
 
     async def get_project(self, app: str) -> str:
-        """Read the application."""
-        return await self._database.read(lambda connection: read_app(connection, app).project)
+        """Read the application, or find the project whose tasks are built under this name."""
+
+        def work(connection: Connection) -> str:
+            projects = connection.execute(_PROJECTS).scalars().all() if is_task_image_app(app) else ()
+            found = next((str(each) for each in projects if name_task_image_app(each) == app), None)
+            return found or read_app(connection, app).project
+
+        return await self._database.read(work)
 
     async def put(self, project: str, commit: str, upload: Upload, max_project_bytes: int) -> None:
         """Insert the row, or renew its grace period."""
@@ -133,6 +142,7 @@ def _require_space(connection: Connection, project: str, limit: int) -> None:
 def _list_used_commits(connection: Connection) -> set[str]:
     snapshots = connection.execute(select(sources.c.source)).scalars()
     imported = {each.edit.base if each.edit else each.commit for each in snapshots}
+    imported |= {task.build.commit for task in read_retained_builds(connection) if task.build}
     return imported | {git.ref for git in connection.execute(select(apps.c.git)).scalars()}
 
 

@@ -285,6 +285,8 @@ class TaskDispatcher:
         homes = {state.info.id: state.info.home for state in await self._store.providers.list_states()}
 
         def build_notice(task: Task) -> TaskNotice:
+            if task.build and task.awaits_build:
+                return TaskNotice(node=task.build.node or self._policy.node, build_id=task.build_id)
             if task.state in WAITING_STATES:
                 return TaskNotice(message=task.message)
             attempt = task.active_attempt

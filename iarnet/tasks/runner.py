@@ -46,6 +46,7 @@ from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocation_holder import AllocationHolder
 from iarnet.tasks.base import NamedVolumes, TaskPolicy
+from iarnet.tasks.builds import TaskBuilder
 from iarnet.tasks.device_watch import watch_devices
 from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
 from iarnet.tasks.dispatcher import TaskDispatcher
@@ -91,6 +92,7 @@ class TaskRunner:
     prepare_start: PrepareStart | None = None
     keeper: OwnVolumeKeeper | None = None
     copies: NamedVolumes | None = None
+    builds: TaskBuilder | None = None
 
     def __post_init__(self) -> None:
         self._jobs = JobContainers(self.store, self.secrets, self.prepare_start, self.clock)
@@ -205,6 +207,9 @@ class TaskRunner:
                 await self.secrets.get(name)
 
     async def _start(self, task: Task, provider: Provider) -> Task:
+        if task.build and self.builds and not task.attempts[-1].deployed_at:
+            with _report_defect(task):
+                task = await self._await_unless_stopped(task, self.builds.restore_image(task, provider.info))
         if self.copies and task.spec.volumes and not task.attempts[-1].deployed_at:
             with _report_defect(task):
                 task = await self._await_unless_stopped(task, self.copies.prepare(task, provider))
@@ -253,8 +258,8 @@ class TaskRunner:
             await self._await_unless_stopped(
                 task, asyncio.sleep((task.claim.restart_at - self.clock()).total_seconds())
             )
-        # The image of a job was checked when its component was deployed.
-        if spec.workload == "container" and not task.job and isinstance(self.images, ImageAccess):
+        # The image of a job was checked when its component was deployed, and that of a source is the project's own.
+        if spec.workload == "container" and not (task.job or task.build) and isinstance(self.images, ImageAccess):
             check = self.images.require_image_access(spec.image, app=spec.app, project=spec.project)
             await self._await_unless_stopped(task, check)
         if get_image_store(provider):

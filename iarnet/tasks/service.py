@@ -27,6 +27,7 @@ from iarnet.store.base import Clock, Store
 from iarnet.store.named_volumes import load_volume_statuses, require_named_volume
 from iarnet.tasks.allocations import AllocationService
 from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.builds import TaskBuilder
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
@@ -47,6 +48,7 @@ class TaskService:
     janitor: TaskJanitor
     policy: TaskPolicy
     clock: Clock
+    builds: TaskBuilder
 
     def __post_init__(self) -> None:
         self.files = TaskFileService(self.store, self.policy, self.clock)
@@ -101,6 +103,8 @@ class TaskService:
                     machines = list_possible_machines(pools, spec.count, self.policy.placement.location.region)
                     require_possible_fit(spec, [*states, *machines], tasks[0].kind, tasks[0].claim, volumes=volumes)
             await self.files.check_inputs(tasks)
+            if any(spec.source for spec in specs):
+                tasks = await self.builds.plan(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
         self._announce(stored[0])
         return stored

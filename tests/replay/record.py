@@ -195,6 +195,7 @@ async def record(recorder: Recorder) -> None:
     await record_lease(recorder)
     await record_machine(recorder)
     await record_tasks(recorder)
+    await record_built_task(recorder)
     await record_claims(recorder)
     await record_bindings(recorder)
     await record_batches(recorder)
@@ -259,6 +260,12 @@ async def record_bindings(recorder: Recorder) -> None:
 async def record_tasks(recorder: Recorder) -> None:
     for name, spec in (("good", describe_script("true")), ("failed", describe_script("exit 1", retries=1))):
         await recorder.run(f"RunTask-{name}", "RunTask", f"task.{name}", {"id": name, "spec": spec})
+
+
+async def record_built_task(recorder: Recorder) -> None:
+    code = repository(recorder.source.path.with_name("seedling"), Dockerfile="FROM busybox:stable\n")
+    spec = describe_script("true", image="", source={"url": code.url})
+    await recorder.run("RunTask-built", "RunTask", "task.built", {"id": "built", "spec": spec})
 
 
 async def record_claims(recorder: Recorder) -> None:

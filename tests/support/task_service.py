@@ -2,10 +2,12 @@
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 from api.context import ApiContext
 from iarnet.config.settings import Settings
 from iarnet.network.calls import NodePeerCalls
+from iarnet.providers.builds.pool import BuilderPool
 from workers.adapters.tasks import create_task_service
 
 
@@ -16,6 +18,8 @@ def add_task_service(context: ApiContext, data_dir: Path, **task_settings: objec
         context.temporal,
         store=context.store,
         providers=context.providers,
+        sources=Mock(),
+        images=BuilderPool(Mock(), AsyncMock(return_value=[])),
         calls=NodePeerCalls(),
         secrets=context.secrets,
         owner=context.owner,

@@ -29,7 +29,7 @@ UNLIMITED_OPTIONS = {
 """Activity options without a limit on the time until a worker starts them."""
 
 UNBOUNDED_WAITS = {
-    ("workflows/task_attempts.py", "_run_attempts"): "a task waits in the queue until it starts or is stopped",
+    ("workflows/task_attempts.py", "_wait_for_assignment"): "a task waits in the queue until it starts or is stopped",
     ("workflows/change/executor.py", "_run_operation"): "its batch, which has a timeout",
     ("workflows/change/executor.py", "_await_dependencies"): "other operations, each of which has a timeout",
     ("workflows/gossip.py", "run"): "new changes: it runs as long as its node",

@@ -89,6 +89,8 @@ async def open_node_adapters(
         store=store,
         providers=providers,
         secrets=secrets,
+        sources=local.sources,
+        images=local.builder,
         calls=network.calls,
         owner=owner,
         clock=clock,

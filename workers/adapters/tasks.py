@@ -13,8 +13,10 @@ from iarnet.network.base import PeerCalls
 from iarnet.providers.base import Providers
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.secrets.base import SecretStore
+from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.builds import TaskBuilder, TaskImages
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.service import TaskService
@@ -27,6 +29,8 @@ def create_task_service(
     store: Store,
     providers: Providers,
     secrets: SecretStore,
+    sources: SourceStore,
+    images: TaskImages,
     calls: PeerCalls,
     owner: str,
     clock: Clock,
@@ -57,7 +61,11 @@ def create_task_service(
         on_dispatch=leases.accounting.set_awaited_providers if leases else lambda _: None,
         on_preempt=leases.preemption.stop_victims if leases else None,
     )
-    return TaskService(store, providers, secrets, dispatcher, TaskJanitor(store, providers, owner), policy, clock)
+    builds = TaskBuilder(
+        store, sources, images, secrets, policy, clock, settings.builds.args, settings.builds.base_images
+    )
+    janitor = TaskJanitor(store, providers, owner)
+    return TaskService(store, providers, secrets, dispatcher, janitor, policy, clock, builds)
 
 
 def create_task_policy(tasks: TaskSettings, *, node: str, owner: str, shares_store: bool) -> TaskPolicy:

@@ -39,6 +39,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         node.firewall.prepare_start,
         keeper=OwnVolumeKeeper(store=node.store),
         copies=copies,
+        builds=service.builds,
     )
     tasks, jobs = TaskActivities(service, runner), JobService(service, node.control.standby.require_majority)
     forwarder = ClaimPortForwarder(
@@ -51,6 +52,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     return Wiring(
         shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
         watches=[tasks.prepare_task_attempt, tasks.run_task_attempt, tasks.collect_task_attempt],
+        builds=[tasks.build_task_image],
         controllers={
             "recovered": [
                 *dispatcher.controllers,

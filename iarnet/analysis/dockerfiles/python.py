@@ -15,6 +15,7 @@ class PythonBuild:
     """Inputs of a Python Dockerfile.
 
     Attributes:
+        start: The start command. Without one, the image is only an environment for other commands.
         locked: The project lists every package with its version. Other packages are installed around them.
         manifests: The files needed to install dependencies, relative to the build context.
         packages: Requirements to install if there is no `requirements` file.
@@ -68,7 +69,8 @@ def generate_python_dockerfile(build: PythonBuild) -> str:
         *_project_steps(build),
         "",
         f"FROM python:{build.version}-slim",
-        "ENV PATH=/venv/bin:$PATH PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1 FORWARDED_ALLOW_IPS=*",
+        "ENV PATH=/venv/bin:$PATH PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1"
+        + (" FORWARDED_ALLOW_IPS=*" if build.start else ""),
         instructions.env_instruction(dict(build.env)),
         instructions.apt_install(tuple(sorted(run_with))),
         _system_packages_step(build),
@@ -78,7 +80,7 @@ def generate_python_dockerfile(build: PythonBuild) -> str:
         f"WORKDIR /app/{build.directory}" if build.directory != "." else None,
         "USER 10001",
         instructions.expose_instruction(build.port),
-        instructions.cmd_instruction(build.start),
+        instructions.cmd_instruction(build.start) if build.start else None,
     )
 
 

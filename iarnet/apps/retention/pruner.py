@@ -140,6 +140,7 @@ class Pruner:
                 await self._retain_app(state, app)
         for task in await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES)):
             state.retained.update((task.spec.image, task.spec.image.partition("@")[2]))
+        state.retained.update(task.image for task in await self._store.tasks.list_retained_builds())
 
     async def _prune_provider(self, state: _Pass, observed: ProviderState, histories: Sequence[AppHistory]) -> None:
         info = observed.info

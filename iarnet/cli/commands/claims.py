@@ -15,6 +15,7 @@ from iarnet.cli.output import to_single_line
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import merge_fields
+from iarnet.cli.task_sources import SourceOptions
 from iarnet.cli.vm_options import parse_published_port
 from iarnet.cli.workload_options import WorkloadOptions
 from iarnet.errors import Conflict, InstanceFailed, InvalidInput, error_from_details
@@ -35,13 +36,16 @@ _ClaimsArgument = Annotated[list[str], typer.Argument(metavar="ID...", help="Cla
 @expand_options
 def create_claim(
     ctx: typer.Context,
-    image: Annotated[str, typer.Argument(metavar="IMAGE", help="Container image.", show_default=False)],
+    image: Annotated[
+        str, typer.Argument(metavar="IMAGE", help="Image, directory (.) or Git URL.", show_default=False)
+    ],
     command: Annotated[
         list[str] | None,
         typer.Argument(metavar="COMMAND...", help="Defaults to the image's command.", show_default=False),
     ] = None,
     *,
     workload: WorkloadOptions,
+    source: SourceOptions,
     publish: Annotated[
         list[str] | None,
         typer.Option(
@@ -68,7 +72,7 @@ def create_claim(
     session, words = get_session(ctx), command or []
     container = {"image": image, "command": words[1:] if words[:1] == ["--"] else words}
     spec = {
-        "container": merge_fields(container, workload.to_fields(session)),
+        "container": source.apply(session, merge_fields(container, workload.to_fields(session))),
         "ports": [parse_published_port(text) for text in publish or ()],
         "ttl_s": _parse_duration_option(ttl, "--ttl"),
         "idle_timeout_s": _parse_duration_option(idle_timeout, "--idle-timeout"),

@@ -19,6 +19,7 @@ from iarnet.cli.task_run import (
     run_attached,
     submit_detached,
 )
+from iarnet.cli.task_sources import SourceOptions
 from iarnet.cli.task_transfer import parse_input_options, save_outputs
 from iarnet.cli.vm_options import BootTimeoutOption, CloudInitOption, PublishOption, parse_vm_options
 from iarnet.cli.workload_options import WorkloadOptions
@@ -32,13 +33,17 @@ _Texts = list[str] | None
 def run_task(
     ctx: typer.Context,
     image: Annotated[
-        _Text, typer.Argument(metavar="IMAGE", help="Image, or the program of a process.", show_default=False)
+        _Text,
+        typer.Argument(
+            metavar="IMAGE", help="Image, directory (.), Git URL, or the program of a process.", show_default=False
+        ),
     ] = None,
     command: Annotated[
         _Texts, typer.Argument(metavar="COMMAND...", help="Defaults to the image's command.", show_default=False)
     ] = None,
     *,
     workload: WorkloadOptions,
+    source: SourceOptions,
     kind: Annotated[_Text, typer.Option("--type", metavar="TYPE", help="container (default), process or vm.")] = None,
     cloud_init: CloudInitOption = None,
     publish: PublishOption = None,
@@ -89,6 +94,8 @@ def run_task(
 ) -> None:
     """Run a task and exit with its exit code.
 
+    A directory or a Git URL is built first, as in `iarnet run . python train.py`.
+
     The task waits for capacity, and its output is streamed. Ctrl-C stops it; a second Ctrl-C detaches. Options end
     at IMAGE. Other exit codes: 124 timed out, 125 could not be run, 143 stopped.
     """
@@ -105,6 +112,7 @@ def run_task(
             parse_quantity_options(timeout=timeout),
         )
         directory = prepare_output(session, output, detach=detach)
+        spec = source.apply(session, spec, directory)
         staged = parse_input_options(session, inputs or (), input_tasks or ())
         spec = merge_fields(spec, {"inputs": staged or None, "outputs": keep_outputs or bool(directory) or None})
         if detach:

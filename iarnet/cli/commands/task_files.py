@@ -5,6 +5,7 @@ from typing import Annotated
 import typer
 
 from iarnet.cli.commands.tasks import TaskArgument, fetch_task
+from iarnet.cli.directory_files import mark_output_directory
 from iarnet.cli.session import get_session
 from iarnet.cli.task_transfer import download_outputs, report_skipped_outputs, resolve_local_path
 from iarnet.models.quantity import format_size
@@ -43,6 +44,8 @@ def download_task_files(
     session = get_session(ctx)
     task = fetch_task(session, task_id)
     directory = resolve_local_path(session, f"{task.id}-outputs" if output is None else output)
+    if task.spec.source and task.spec.source.is_upload:
+        mark_output_directory(directory, session.cwd.resolve())
     session.output.print_result(
         {"directory": str(directory), "files": download_outputs(session, task, directory, path)}
     )

@@ -126,7 +126,7 @@ def submit_tasks(
 
     session = get_session(ctx)
     with reserve_exit_codes(session):
-        specs = read_task_file(session, file)
+        specs = read_task_file(session, file, None if detach else output)
         if output is not None and not any(spec.get("outputs") for spec in specs):
             raise InvalidInput("No task keeps outputs.", where="--output", hint="Set `outputs: true` on a task.")
         directory = prepare_output(session, output, detach=detach)
@@ -183,8 +183,9 @@ def fetch_task(session: CliSession, task_id: str) -> Task:
 
 
 def format_workload(spec: TaskSpec, width: int | None = _WORKLOAD_WIDTH) -> str:
-    """Return a spec's image and command as one line of at most `width` characters."""
-    text = to_single_line(shlex.join((spec.image, *spec.command) if spec.image else spec.command))
+    """Return a spec's image or source and its command as one line of at most `width` characters."""
+    origin = spec.source.url if spec.source else spec.image
+    text = to_single_line(shlex.join((origin, *spec.command) if origin else spec.command))
     return text if width is None or len(text) <= width else f"{text[: width - 3]}..."
 
 
@@ -231,6 +232,7 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     if job := task.job:
         yield "Job", f"{job.name or 'one-off command'} of {job.app}/{job.component}"
     yield from (("Type", spec.type), ("Runs", format_workload(spec, None)), ("Limits", format_limits(spec)))
+    yield "Commit", task.build.commit if task.build and not (spec.source and spec.source.is_upload) else ""
     yield "Ports", format_ports(task)
     yield "Volumes", ", ".join(each.describe() for each in spec.volumes)
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"

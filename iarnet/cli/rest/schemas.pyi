@@ -3423,6 +3423,14 @@ class StrandedWork(TypedDict):
 
 
 @final
+class TaskBuild(TypedDict):
+    node: NotRequired[str]
+    commit: NotRequired[str]
+    image: NotRequired[str]
+    architectures: NotRequired[list[str]]
+
+
+@final
 class TaskError(TypedDict):
     code: str
     message: str
@@ -3481,6 +3489,14 @@ class TaskResources(TypedDict):
     storage_bytes: NotRequired[int]
     gpu_millis: NotRequired[int]
     bandwidth_bps: NotRequired[int]
+
+
+@final
+class TaskSource(TypedDict):
+    url: str
+    ref: NotRequired[str]
+    credential: NotRequired[str | None]
+    subdir: NotRequired[str]
 
 
 @final
@@ -5629,6 +5645,7 @@ class TaskSpec(TypedDict):
     name: NotRequired[str | None]
     type: NotRequired[Literal['container', 'process', 'vm']]
     image: NotRequired[str]
+    source: NotRequired[TaskSource | None]
     command: NotRequired[list[str]]
     entrypoint: NotRequired[list[str] | None]
     env: NotRequired[dict[str, str]]
@@ -6227,6 +6244,7 @@ class Task(TypedDict):
     claim: NotRequired[ClaimState | None]
     job: NotRequired[JobRun | None]
     spec: TaskSpec
+    build: NotRequired[TaskBuild | None]
     terms: NotRequired[AllocationTerms | None]
     dependencies: NotRequired[list[str]]
     inputs: NotRequired[list[ResolvedInput]]

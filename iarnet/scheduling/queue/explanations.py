@@ -12,14 +12,13 @@ from iarnet.models.placement import PlacementDemand, ProviderRejection, Provider
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.scheduling.placement.affinity import build_array_name
 from iarnet.scheduling.placement.devices import DeviceAllocator
 from iarnet.scheduling.placement.placer import Placer
 from iarnet.scheduling.placement.provider_ranks import Ranking
 from iarnet.scheduling.queue.task_queue import (
     QueueDecision,
     assume_peer_limit,
-    build_task_demand,
+    build_queued_demand,
     list_usable_providers,
 )
 
@@ -39,12 +38,6 @@ def explain_placements(snapshot: QueueSnapshot, decisions: Sequence[QueueDecisio
             explained[decision.task_id] = replay.explain_choice(decision)
         replay.apply(decision)
     return explained
-
-
-def build_queued_demand(task: Task, snapshot: QueueSnapshot) -> PlacementDemand:
-    """Return the demand with which the queue places a row."""
-    volumes = snapshot.volumes.get(task.project, {})
-    return build_task_demand(task.spec, build_array_name(task), task.claim, task.project, volumes)
 
 
 class PassReplay:

@@ -30,7 +30,7 @@ from iarnet.models.task import (
     TaskSpec,
 )
 from iarnet.models.task_volumes import NAMED_VOLUME_KEY, HostMount
-from iarnet.models.workload import TASK_APP, TASK_EPOCH
+from iarnet.models.workload import TASK_APP, TASK_EPOCH, name_task_image_app
 from iarnet.secrets.base import qualify_secret_name
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
@@ -263,7 +263,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         revision=1,
         replica=attempt.number,
         epoch=TASK_EPOCH,
-        image=spec.image,
+        image=task.image,
+        image_app=name_task_image_app(task.project) if task.build else None,
         entrypoint=spec.entrypoint,
         command=spec.command or None,
         env=(

@@ -103,6 +103,13 @@ def build_task_demand(
     )
 
 
+def build_queued_demand(task: Task, snapshot: QueueSnapshot) -> PlacementDemand:
+    """Return the demand with which the queue places a row."""
+    volumes = snapshot.volumes.get(task.project, {})
+    demand = build_task_demand(task.spec, build_array_name(task), task.claim, task.project, volumes)
+    return demand.model_copy(update={"architectures": task.build.architectures}) if task.build else demand
+
+
 def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
     """Decide for each queued task, in the order of the queue. The members of a gang are decided together.
 
@@ -183,14 +190,13 @@ class _QueuePlanner:
         """Return a task's demand and its JSON. Equal specs share them, which also spares the placer a lookup."""
         array, claim = build_array_name(task), task.claim
         key = (
-            task.project + task.spec.model_dump_json(),
+            task.project + task.spec.model_dump_json() + (",".join(task.build.architectures) if task.build else ""),
             array,
             claim is not None,
             bool(claim and claim.options.ports),
         )
         if key not in self._demands:
-            volumes = self._snapshot.volumes.get(task.project, {})
-            demand = build_task_demand(task.spec, array, claim, task.project, volumes)
+            demand = build_queued_demand(task, self._snapshot)
             self._demands[key] = demand, demand.model_dump_json()
         return self._demands[key]
 
@@ -322,6 +328,16 @@ def assume_peer_limit(state: ProviderState) -> ProviderState:
     capacity = Capacity(total=limit, used=Resources(), available=limit, devices=mark_used(state.capacity.devices, ()))
     peer_usage = limit.minus(allocatable_resources(state))
     return state.model_copy(update={"capacity": capacity, "managed_usage": Resources(), "peer_usage": peer_usage})
+
+
+def list_possible_providers(
+    spec: TaskSpec, providers: Sequence[ProviderState], claim: ClaimState | None = None
+) -> list[ProviderState]:
+    """Return the providers that could run a task if they were idle, wherever its volumes are now."""
+    idle = [_make_idle(assume_peer_limit(without_cordon(s))) for s in providers if not s.info.adopted_origin_id]
+    demand = build_task_demand(spec.model_copy(update={"volumes": ()}), claim=claim)
+    eligible = rank_providers([demand], idle).eligible
+    return [state for state in providers if state.info.id in eligible]
 
 
 def require_possible_fit(

@@ -78,6 +78,14 @@ class TaskRepository(Protocol):
         """
         ...
 
+    async def update_all(self, task_ids: Sequence[str], change: Callable[[Task], Task]) -> None:
+        """Record the progress of a build in those of its tasks that exist, so that an array is queued at once."""
+        ...
+
+    async def list_retained_builds(self) -> list[Task]:
+        """Return the tasks whose images and uploads are kept; see `select_retained_builds`."""
+        ...
+
     async def set_messages(self, messages: Mapping[str, str]) -> None:
         """Store why tasks wait, by ID, for those that are still queued."""
 

@@ -7,6 +7,8 @@ import pytest
 
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound
 from iarnet.models.task import Task, TaskLogLine, TaskOutcome
+from iarnet.models.task_source import TaskBuild, TaskSource
+from iarnet.scheduling.queue.task_builds import record_build
 from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, request_stop
 from iarnet.store.sql import SqlStore
 from tests.unit.scheduling.queue.test_task_queue import NOW, build_provider, build_spec, build_tasks
@@ -30,6 +32,25 @@ async def test_repeated_submission_returns_the_first_and_a_changed_one_is_refuse
     with pytest.raises(AlreadyExists):
         await store.tasks.submit(build_tasks(build_spec(count=3)))
     assert await store.tasks.count_states() == {"queued": 2}
+
+
+async def test_task_is_queued_after_both_its_build_and_its_dependencies(store: SqlStore) -> None:
+    spec = build_spec(count=2, depends_on=["first"]).model_copy(update={"image": "", "source": TaskSource(url="a")})
+    first, *array = build_tasks(build_spec(name="first"), spec)
+    early, late = (task.model_copy(update={"build": TaskBuild()}) for task in array)
+    await store.tasks.submit([first, early, late])
+    built = TaskBuild(image="built", architectures=("amd64",))
+    await store.tasks.update_all([early.id, "removed"], lambda task: record_build(task, built))
+    assert await list_states(store) == ["queued", "blocked", "blocked"]
+    await run_task(store, first, "succeeded")
+    assert await list_states(store) == ["succeeded", "queued", "blocked"]
+    await store.tasks.update_all([late.id], lambda task: record_build(task, built))
+    assert await list_states(store) == ["succeeded", "queued", "queued"]
+
+    await run_task(store, late, "succeeded")
+    assert {task.id for task in await store.tasks.list_retained_builds()} == {early.id, late.id}
+    await run_task(store, early, "succeeded")
+    assert {task.id for task in await store.tasks.list_retained_builds()} == {late.id}
 
 
 async def test_search_matches_only_names_and_ids(store: SqlStore) -> None:

@@ -88,6 +88,15 @@ def nodes(network: Nodes) -> Iterator[Nodes]:
             node.api("POST", f"/api/v1/tasks/{task['id']}/stop")
 
 
+def test_directory_is_built_here_and_runs_on_a_peer(nodes: Nodes, tmp_path: Path) -> None:
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\n")
+    (tmp_path / "data.txt").write_text("from the directory\n")
+    words = ("run", "-m", f"{_TASK_MIB}Mi", "--provider", "node3", str(tmp_path), "cat", "data.txt")
+    first, second = nodes.node1.ok(*words), nodes.node1.ok(*words)
+    assert (first.out, second.out) == ("from the directory\n",) * 2
+    assert ("Using the Dockerfile" in first.err, "Using the Dockerfile" in second.err) == (True, False)
+
+
 def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, tmp_path: Path) -> None:
     submitter, owner = nodes.node1, nodes.node3
     with record_events(nodes, tmp_path) as read_events:

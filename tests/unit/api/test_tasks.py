@@ -40,6 +40,32 @@ async def submit(client: httpx.AsyncClient, **fields: Any) -> str:
     return str(response.raise_for_status().json()["tasks"][0]["id"])
 
 
+async def test_source_is_checked_like_that_of_an_application(
+    client: httpx.AsyncClient, api_context: ApiContext
+) -> None:
+    commit = (await client.post("/api/v1/uploads", json={"texts": {"train.py": ""}})).json()["commit"]
+    upload, git = {"url": "upload:exp", "ref": commit}, {"url": "https://example.com/a.git"}
+    transport = httpx.ASGITransport(create_app(api_context, authenticate))
+    for lacking, source, status in [
+        ("code.write", upload, 403),
+        ("node.read_files", {"url": "file:///srv/a.git"}, 403),
+        ("task.run_process", upload | {"ref": "0" * 40}, 404),
+        ("task.run_process", git | {"credential": "missing"}, 404),
+        ("task.run_process", git | {"subdir": "../a"}, 400),
+        ("task.run_process", {"url": "https://me:password@example.com/a.git"}, 400),
+    ]:
+        async with httpx.AsyncClient(
+            transport=transport, base_url="http://localhost", headers=without(lacking)
+        ) as user:
+            task = await user.post(TASKS, json={"tasks": [{"source": source}]})
+            claim = await user.post("/api/v1/claims", json={"spec": {"container": {"source": source}}})
+        assert (task.status_code, claim.status_code) == (status, status), task.text
+    assert (await client.put(TEMPLATE, json={"spec": {"source": upload}})).status_code == 400
+    assert (await client.post(TASKS, json={"tasks": [CONTAINER | {"source": git}]})).status_code == 400
+    (task,) = (await client.post(TASKS, json={"tasks": [{"source": upload}]})).json()["tasks"]
+    assert (task["state"], task["build"]["commit"]) == ("blocked", commit)
+
+
 async def test_only_a_privileged_principal_runs_a_process(
     client: httpx.AsyncClient, guest: httpx.AsyncClient
 ) -> None:

@@ -21974,6 +21974,7 @@ export interface components {
          *         claim: Set exactly for the kind `claim`, which keeps only its last attempts.
          *         job: Set if it runs a scheduled job or a one-off command of an application.
          *         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
+         *         build: Set if the spec has a source.
          *         terms: Set for the kind `allocation`.
          *         dependencies: The IDs of the tasks that must succeed first.
          *         inputs: The stored files that `spec.inputs` stands for.
@@ -22007,6 +22008,7 @@ export interface components {
             claim: components["schemas"]["ClaimState"] | null;
             job: components["schemas"]["JobRun"] | null;
             spec: components["schemas"]["TaskSpec"];
+            build: components["schemas"]["TaskBuild"] | null;
             terms: components["schemas"]["AllocationTerms"] | null;
             /**
              * Dependencies
@@ -22164,6 +22166,38 @@ export interface components {
             volume_copies: {
                 [key: string]: string;
             };
+        };
+        /**
+         * TaskBuild
+         * @description The build of a task's image. The elements of an array share it.
+         *
+         *     Attributes:
+         *         node: The node that builds. Empty means the one that dispatches.
+         *         commit: The commit that the source's ref named when the build began.
+         *         image: The name of the image. Like `commit`, it is empty until the ref has been resolved.
+         *         architectures: Those for which the image exists. Empty until it has been built.
+         */
+        TaskBuild: {
+            /**
+             * Node
+             * @default
+             */
+            node: string;
+            /**
+             * Commit
+             * @default
+             */
+            commit: string;
+            /**
+             * Image
+             * @default
+             */
+            image: string;
+            /**
+             * Architectures
+             * @default []
+             */
+            architectures: string[];
         };
         /**
          * TaskContainerOptions
@@ -22424,7 +22458,7 @@ export interface components {
         };
         /**
          * TaskQueue
-         * @description The queued tasks in the order in which they are served, followed by those that wait for dependencies.
+         * @description The queued tasks in the order in which they are served, followed by the blocked ones.
          */
         TaskQueue: {
             /** Tasks */
@@ -22486,12 +22520,42 @@ export interface components {
             bandwidth_bps: number;
         };
         /**
+         * TaskSource
+         * @description The code from which a task's image is built. The fields are those of an application's source.
+         *
+         *     Attributes:
+         *         url: A Git URL, or `upload:NAME` for an upload.
+         *         ref: A branch, tag or commit, or the commit of the upload. Empty selects the default branch.
+         *         credential: The name of a stored Git token or deploy key.
+         *         subdir: The directory of the repository to build.
+         */
+        TaskSource: {
+            /**
+             * Url
+             * @example https://github.com/acme/experiments.git
+             */
+            url: string;
+            /**
+             * Ref
+             * @default
+             */
+            ref: string;
+            /** Credential */
+            credential: string | null;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir: string;
+        };
+        /**
          * TaskSpec
          * @description The description of a task.
          *
          *     Attributes:
          *         name: Names the task in listings, and in `depends_on` of the same submission.
          *         image: A container image, or the disk image of a virtual machine. A process has none.
+         *         source: The code from which a container's image is built, in place of `image`.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
          *         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
@@ -22528,6 +22592,7 @@ export interface components {
              * @example busybox:stable
              */
             image: string;
+            source: components["schemas"]["TaskSource"] | null;
             /**
              * Command
              * @default []
@@ -24868,6 +24933,7 @@ export interface components {
          *     Attributes:
          *         name: Names the task in listings, and in `depends_on` of the same submission.
          *         image: A container image, or the disk image of a virtual machine. A process has none.
+         *         source: The code from which a container's image is built, in place of `image`.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
          *         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
@@ -24904,6 +24970,7 @@ export interface components {
              * @example busybox:stable
              */
             image?: string;
+            source?: components["schemas"]["TaskSourceInput"] | null;
             /**
              * Command
              * @default []
@@ -25053,6 +25120,35 @@ export interface components {
              * @default false
              */
             outputs?: boolean;
+        };
+        /**
+         * TaskSource
+         * @description The code from which a task's image is built. The fields are those of an application's source.
+         *
+         *     Attributes:
+         *         url: A Git URL, or `upload:NAME` for an upload.
+         *         ref: A branch, tag or commit, or the commit of the upload. Empty selects the default branch.
+         *         credential: The name of a stored Git token or deploy key.
+         *         subdir: The directory of the repository to build.
+         */
+        TaskSourceInput: {
+            /**
+             * Url
+             * @example https://github.com/acme/experiments.git
+             */
+            url: string;
+            /**
+             * Ref
+             * @default
+             */
+            ref?: string;
+            /** Credential */
+            credential?: string | null;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir?: string;
         };
         /**
          * TaskContainerOptions

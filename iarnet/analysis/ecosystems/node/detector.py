@@ -122,6 +122,18 @@ class NodeDetector:
         return replace(profile, workers=workers)
 
 
+def generate_node_environment(files: RepoFiles) -> str | None:
+    """Return a Dockerfile whose `build` stage has all packages of a tree's top, or None if it has no JavaScript."""
+    project = read_node_project(files, ".", EvidenceCollector())
+    if project is None:
+        if not files.find_by_suffix((".js", ".mjs", ".cjs", ".ts")):
+            return None
+        project = NodeProject(".", ".", ".", {})
+        project.inferred_packages = find_imported_packages(files, ".", None)
+    build = _build_options(files, project, None, SourceScanResult(), process_from_command(project, "node"), None, {})
+    return generate_node_dockerfile(replace(build, prune=False, rewrites=()))
+
+
 def _monorepo_framework(member: MonorepoApp, project: NodeProject) -> NodeFramework | None:
     """Return the framework that the monorepo tool declares, else the server framework among the dependencies."""
     declared = next((framework for framework in FRAMEWORKS if framework.name == member.framework), None)

@@ -66,6 +66,7 @@ from iarnet.analysis.ecosystems.scan_results import (
 )
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.analysis.readme_instructions import find_readme_port
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import ComponentKind
 
 _FRAMEWORKS = ("django", "streamlit", "gradio", "python-fasthtml", "fastapi", "litestar", "quart", "sanic", "flask",
@@ -142,13 +143,35 @@ class PythonDetector:
         return replace(profiles[0], workers=tuple(profiles[1:]))
 
 
+def generate_python_environment(files: RepoFiles) -> tuple[str, list[AnalysisWarning]]:
+    """Return a Dockerfile with the dependencies of all scripts at the top of a tree, and the warnings about it."""
+    paths = files.find_by_suffix((".py",))
+    scan = _scan_project(files, ".", " ".join(map(basename, paths[:_MAX_IMPORT_SCAN_FILES])), is_scripts=True)
+    project = scan.project
+    # Such a requirement is a part of the code, so it cannot be installed before the code is copied.
+    needs_code = any(_LOCAL_REQUIREMENT.search(files.text(path) or "") for path in project.install_files)
+    is_installed = project.packaged and (bool(project.scripts) or files.has_prefix("src/"))
+    build = replace(
+        _build_options(files, scan, PythonProcess("", None, "job", "", listens=False), None, {}),
+        start="",
+        install_project=is_installed,
+        version_variables=project.scm_version_vars,
+    )
+    is_pip = project.manager == "pip"
+    dockerfile = generate_python_dockerfile(replace(build, manifests=(".",)) if needs_code and is_pip else build)
+    return dockerfile, scan.evidence.warnings
+
+
+_LOCAL_REQUIREMENT = re.compile(r"^(?:-e {0,9}|--editable[ =])?\.", re.MULTILINE)
+
+
 def _is_python_command(start: str) -> bool:
     return (
         ".py" in start or ECOSYSTEM_BY_EXECUTABLE.get(next(iter(start_commands.split_command(start)), "")) == "python"
     )
 
 
-def _scan_project(files: RepoFiles, root: str, start: str) -> _ProjectScan:
+def _scan_project(files: RepoFiles, root: str, start: str, *, is_scripts: bool = False) -> _ProjectScan:
     evidence = EvidenceCollector()
     project = read_python_project(files, root, evidence)
     # A directory with only `manage.py` has its packages from the project around it.
@@ -162,7 +185,7 @@ def _scan_project(files: RepoFiles, root: str, start: str) -> _ProjectScan:
     # `manage.py` marks a project, but lists no packages.
     has_only_manage = list_file_names(files, root) & {*MANIFESTS} == {"manage.py"}
     if not project.has_manifest or (has_only_manage and not project.dependencies):
-        _infer_dependencies(files, scan)
+        _infer_dependencies(files, scan, is_scripts=is_scripts)
     if project.lock is None:
         _add_missing_requirements(files, scan)
     return scan
@@ -254,13 +277,18 @@ def _declared_framework(project: PythonProject) -> str | None:
     return next((name for name in _FRAMEWORKS if name in project.dependencies), None)
 
 
-def _infer_dependencies(files: RepoFiles, scan: _ProjectScan) -> None:
-    """Infer the dependencies from the imports, for a project without a manifest."""
+def _infer_dependencies(files: RepoFiles, scan: _ProjectScan, *, is_scripts: bool) -> None:
+    """Infer the dependencies from the imports, for a project without a manifest.
+
+    With `is_scripts`, any file may be run, so it can import the modules next to it.
+    """
     tops = {name.split(".")[0] for module in scan.modules for name in module.imports}
     # A framework may be imported only in a function or in a file that is not parsed, as Django is.
     texts = (files.text(path) or "" for path in scan.paths[:_MAX_IMPORT_SCAN_FILES])
     tops |= {found[0].split()[1] for text in texts for found in _FRAMEWORK_IMPORT.finditer(text)}
     local = {strip_root_prefix(scan.root, path).split("/")[0].removesuffix(".py") for path in files.paths(scan.root)}
+    if is_scripts:
+        local |= {name.removesuffix(".py") for path in scan.paths for name in path.split("/")}
     third_party = sorted(top for top in tops - sys.stdlib_module_names - local if top)
     scan.project.inline_requirements = [PACKAGE_BY_IMPORT.get(top, top) for top in third_party]
     scan.project.dependencies = {canonicalize_name(name) for name in scan.project.inline_requirements}

@@ -151,7 +151,9 @@ function ClaimDetails({ claim }: { claim: Claim }) {
           </ul>
         </Card>
       )}
-      {(claim.attempts.length > 0 || !claim.finished_at) && <TaskLog task={claim} kind="claim" />}
+      {(claim.attempts.length > 0 || claim.spec.container.source || !claim.finished_at) && (
+        <TaskLog task={claim} kind="claim" />
+      )}
       <div className="grid items-start gap-4 xl:grid-cols-2">
         <div className="flex min-w-0 flex-col gap-4 empty:hidden">
           {status.provider_id && (

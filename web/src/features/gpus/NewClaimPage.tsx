@@ -11,6 +11,7 @@ import {
   type FormState,
   NumberField,
   Section,
+  SourceFields,
   TextField,
   VariableFields,
 } from "@/features/tasks/FormFields";
@@ -63,9 +64,10 @@ export default function NewClaimPage() {
             <Section title={t("claims.container")}>
               <ProjectField action="task.run" />
               <div className="grid gap-4 sm:grid-cols-[3fr_2fr]">
-                <TextField state={state} name="image" placeholder="pytorch/pytorch" />
+                <TextField state={state} name="image" placeholder="pytorch/pytorch" hint={taskT("hints.image")} />
                 <TextField state={state} name="name" placeholder={taskT("form.optional")} />
               </div>
+              <SourceFields state={state} />
               <TextField state={state} name="command" rows={2} hint={t("form.commandHint")} />
               <ContainerFields state={state} />
             </Section>

@@ -25,6 +25,7 @@ import { formatNumber } from "@/lib/format";
 import {
   checkVariable,
   type FormErrors,
+  hasSource,
   isApplicable,
   isInRange,
   NUMBER_RANGES,
@@ -233,6 +234,19 @@ export function VariableFields({ state: { form, errors, change } }: { state: For
       <p className="text-xs text-muted">
         <InlineCode text={t("hints.variables")} />
       </p>
+    </div>
+  );
+}
+
+/** Show the fields that select the code to build, once the image field holds a Git URL. */
+export function SourceFields({ state }: { state: FormState }) {
+  const t = useT();
+  if (!hasSource(state.form)) return null;
+  return (
+    <div className="grid gap-4 sm:grid-cols-3">
+      <TextField state={state} name="ref" hint={t("hints.ref")} />
+      <TextField state={state} name="subdir" placeholder={t("form.optional")} />
+      <TextField state={state} name="credential" placeholder={t("form.optional")} />
     </div>
   );
 }

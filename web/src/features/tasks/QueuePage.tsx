@@ -26,7 +26,7 @@ import { type PendingAction, TaskActionDialog, TaskMenu } from "./TaskActions";
 import { Limits, TaskSummary } from "./TaskParts";
 import { TasksHeader } from "./TasksHeader";
 import { TaskTable } from "./TaskTable";
-import type { Task } from "./tasks";
+import { isBuilding, type Task } from "./tasks";
 
 const ROWS = 50;
 
@@ -167,6 +167,7 @@ function QueueTable({ tasks, onAction }: { tasks: readonly Task[]; onAction: (pe
 
 function WaitReason({ task }: { task: Task }) {
   const t = useT();
+  if (isBuilding(task)) return t("building");
   if (task.state === "blocked") return t("blockedBy", { count: task.dependencies.length });
   return <InlineCode text={task.message || t("queue.unexamined")} />;
 }

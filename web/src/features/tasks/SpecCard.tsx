@@ -51,6 +51,9 @@ export function SpecCard({ spec, cli, extra }: SpecCardProps) {
   const items = [
     { label: t("fields.type"), value: t(`types.${spec.type}`) },
     { label: t("fields.image"), value: showCode(spec.image) },
+    { label: t("fields.source"), value: showCode(spec.source?.url) },
+    { label: t("fields.ref"), value: showCode(spec.source?.ref) },
+    { label: t("fields.subdir"), value: showCode(spec.source?.subdir) },
     { label: t("fields.entrypoint"), value: spec.entrypoint && showCode(formatCommand(spec.entrypoint) || "''") },
     { label: t("fields.command"), value: showCode(formatCommand(spec.command)) },
     { label: t("fields.workingDir"), value: showCode(spec.working_dir) },

@@ -15,6 +15,7 @@ import {
   FormFooter,
   type FormState,
   Section,
+  SourceFields,
   TextField,
   VariableFields,
 } from "./FormFields";
@@ -128,9 +129,15 @@ function WorkloadSection({ state }: { state: FormState }) {
         <Alert tone="warning" title={t("form.unsupported")} />
       )}
       <div className="grid gap-4 sm:grid-cols-[3fr_2fr]">
-        <TextField state={state} name="image" placeholder={IMAGE_EXAMPLES[type]} />
+        <TextField
+          state={state}
+          name="image"
+          placeholder={IMAGE_EXAMPLES[type]}
+          hint={type === "container" ? t("hints.image") : undefined}
+        />
         <TextField state={state} name="name" placeholder={t("form.optional")} />
       </div>
+      <SourceFields state={state} />
       <TextField state={state} name="command" rows={2} hint={t(`commandHints.${type}`)} />
       <TextField state={state} name="cloudInit" rows={3} placeholder="#cloud-config" hint={t("hints.cloudInit")} />
       <TextField state={state} name="ports" placeholder="22, 8080:80" hint={t("hints.ports")} />

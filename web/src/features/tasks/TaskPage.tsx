@@ -25,7 +25,7 @@ import { type PendingAction, TaskActionDialog } from "./TaskActions";
 import { AttemptsCard, DependenciesCard, PortsCard } from "./TaskCards";
 import { TaskLog } from "./TaskLog";
 import { BackLink, CopyableId, Facts, RunTime, TaskBadge, WhyButton } from "./TaskParts";
-import { getTaskName, getWorkloadPath, type Task } from "./tasks";
+import { getTaskName, getWorkloadPath, isBuilding, type Task } from "./tasks";
 
 /** Show a task: its state, output, attempts, dependencies and specification. */
 export default function TaskPage() {
@@ -114,7 +114,7 @@ function TaskDetails({ task }: { task: Task }) {
     <>
       <Notice task={task} />
       <PortsCard task={task} />
-      {(task.attempts.length > 0 || !task.finished_at) && (
+      {(task.attempts.length > 0 || task.build || !task.finished_at) && (
         <Can action={task.job && !task.job.name ? "app.exec" : "logs.read"}>
           <TaskLog task={task} kind={task.spec.type === "vm" ? "vm" : "task"} />
         </Can>
@@ -135,6 +135,7 @@ function Notice({ task }: { task: Task }) {
   const t = useT();
   if (task.state === "stopped") return null;
   if (task.error) return <Problem error={task.error} />;
+  if (isBuilding(task)) return <Alert title={t("building")} />;
   if (task.state === "blocked") return <Alert title={t("blockedBy", { count: task.dependencies.length })} />;
   if (!task.message) return null;
   const link = task.state === "queued" && (

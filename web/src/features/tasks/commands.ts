@@ -52,7 +52,18 @@ export function buildRunCommand(spec: SpecInput): CliArgument[] {
     ...repeat("--anti-affinity", placement.anti_affinity),
     ...repeat("--data", placement.data),
     ...repeat("--depends-on", spec.depends_on),
-    ...(type === "process" ? [command[0] ?? "PROGRAM", ...command.slice(1)] : [spec.image || "IMAGE", ...command]),
+    ...(type === "process" ? [command[0] ?? "PROGRAM", ...command.slice(1)] : [...buildOrigin(spec), ...command]),
+  ];
+}
+
+function buildOrigin({ image, source }: SpecInput): CliArgument[] {
+  if (!source) return [image || "IMAGE"];
+  if (source.url.startsWith("upload:")) return ["."];
+  return [
+    ...option("--ref", source.ref || undefined),
+    ...option("--credential", source.credential),
+    ...option("--subdir", source.subdir || undefined),
+    source.url,
   ];
 }
 

@@ -30,6 +30,9 @@ export const NUMBER_RANGES = {
 const TEXT_FIELDS = [
   "name",
   "image",
+  "ref",
+  "credential",
+  "subdir",
   "command",
   "entrypoint",
   "workingDir",
@@ -129,8 +132,16 @@ const PLACEMENT_FIELDS: readonly (keyof TaskForm)[] = [
   ...(["affinity", "antiAffinity", "data", "preemptible"] as const),
 ];
 
+const SOURCE_FIELDS: readonly (keyof TaskForm)[] = ["ref", "credential", "subdir"];
+
+/** Return whether the image field of a container holds a Git URL or an upload, from which the image is built. */
+export function hasSource({ type, image }: Pick<TaskForm, "type" | "image">): boolean {
+  return type === "container" && /^(?:[a-z+]+:\/\/|git@(?!sha256:)|upload:.*\/)/.test(image.trim());
+}
+
 /** Return whether a field applies, given the task's type, its array size and its allocation. */
-export function isApplicable(name: keyof TaskForm, { type, count, allocation }: TaskForm): boolean {
+export function isApplicable(name: keyof TaskForm, { type, image, count, allocation }: TaskForm): boolean {
+  if (SOURCE_FIELDS.includes(name)) return hasSource({ type, image });
   // An allocation has already been placed, and is preempted as a whole.
   if (allocation && PLACEMENT_FIELDS.includes(name)) return false;
   if (ARRAY_FIELDS.includes(name)) return Number(count) > 1;
@@ -146,7 +157,10 @@ export function fillForm(spec: TaskSpec): TaskForm {
   return {
     type: spec.type,
     name: spec.name ?? "",
-    image: spec.image,
+    image: spec.source?.url ?? spec.image,
+    ref: spec.source?.ref ?? "",
+    credential: spec.source?.credential ?? "",
+    subdir: spec.source?.subdir ?? "",
     command: formatCommand(spec.command),
     // An empty word clears the image's entrypoint, as in `docker run --entrypoint ""`.
     entrypoint: spec.entrypoint ? formatCommand(spec.entrypoint) || "''" : "",
@@ -254,7 +268,8 @@ export function buildSpec(input: TaskForm): SpecInput {
   return {
     name: form.name.trim() || undefined,
     type: form.type,
-    image: form.image.trim(),
+    image: hasSource(form) ? "" : form.image.trim(),
+    source: hasSource(form) ? buildSource(form) : undefined,
     command: splitCommand(form.command) ?? [],
     entrypoint: entrypoint?.join("") === "" ? [] : entrypoint,
     working_dir: form.workingDir.trim() || undefined,
@@ -346,6 +361,10 @@ function parseVolumes(text: string): Schemas["TaskVolumeInput"][] | null {
     else return null;
   }
   return volumes;
+}
+
+function buildSource({ image, ref, credential, subdir }: TaskForm): SpecInput["source"] {
+  return { url: image.trim(), ref: ref.trim(), credential: credential.trim() || undefined, subdir: subdir.trim() };
 }
 
 function parseDeviceCounts(text: string): Record<string, number> | null {

@@ -9,6 +9,7 @@ const SPEC: TaskSpec = {
   name: "report",
   type: "container",
   image: "busybox",
+  source: null,
   command: ["sh", "-c", "echo 'it''s' \"$A\" \\\nok", ""],
   entrypoint: ["env", "-i"],
   env: { A: "two\nlines" },
@@ -70,7 +71,7 @@ const SPEC: TaskSpec = {
 };
 
 test("a specification passes through the form unchanged", () => {
-  const { vm, allocation, ...rest } = SPEC;
+  const { vm, allocation, source, ...rest } = SPEC;
   expect(validateForm(fillForm(SPEC))).toEqual({});
   expect(buildSpec(fillForm(SPEC))).toEqual({
     ...rest,
@@ -157,4 +158,13 @@ test("placeholders are listed once", () => {
 test("a filter counts all of its states", () => {
   const counts = { failed: 1, lost: 2, queued: 4 };
   expect(["failed", "active", "constructor"].map((name) => countTasks(counts, parseFilter(name)))).toEqual([3, 0, 7]);
+});
+
+test("a Git URL in place of the image becomes the source", () => {
+  const form = { ...FORM, image: "https://example.com/a.git", ref: "v2", command: "python train.py" };
+  const spec = buildSpec(form);
+  expect([spec.image, spec.source]).toEqual(["", { url: form.image, ref: "v2", subdir: "" }]);
+  expect(formatCliCommand(buildRunCommand(spec))).toContain("--ref v2 https://example.com/a.git python train.py");
+  expect(buildSpec({ ...form, image: "git@sha256:0a" }).source).toBeUndefined();
+  expect(buildSpec({ ...form, type: "vm" }).source).toBeUndefined();
 });

@@ -52,9 +52,14 @@ export function formatCommand(command: readonly string[]): string {
   return command.map(quoteArgument).join(" ");
 }
 
-/** Return what a task runs: its image and its command. */
-export function describeProgram({ image, command }: TaskSpec): string {
-  return [image, formatCommand(command)].filter(Boolean).join(" · ");
+/** Return what a task runs: its image or source, and its command. */
+export function describeProgram({ image, source, command }: TaskSpec): string {
+  return [source?.url ?? image, formatCommand(command)].filter(Boolean).join(" · ");
+}
+
+/** Return whether a task waits for the build of its image. */
+export function isBuilding({ state, build }: Task): boolean {
+  return state === "blocked" && build?.architectures.length === 0;
 }
 
 /** Return the specification that repeats a task. An input that named a task of the same submission gets its ID. */

@@ -135,7 +135,7 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     tasks: (search.trim() ? tasks : []).map((task) => ({
       ...link(`/tasks/${task.id}`),
       label: getTaskName(task),
-      detail: task.spec.name ? task.id : task.spec.image,
+      detail: task.spec.name ? task.id : (task.spec.source?.url ?? task.spec.image),
       icon: ListChecks,
     })),
     actions: [
