@@ -17,8 +17,8 @@ from workflows.task_attempts import TaskAttempts
 class GpuClaim:
     """Workflow that runs one container of its claim after another, wherever the queue assigns it.
 
-    It completes when the claim is released, expires or is reclaimed, and fails with the error of a claim that has
-    failed. Cancelling it releases the claim.
+    It completes when the claim has stopped, and fails with the error of a claim that has failed. Each start of the
+    claim begins a new run. Cancelling it stops the claim.
     """
 
     def __init__(self) -> None:
@@ -28,7 +28,10 @@ class GpuClaim:
     async def run(self, request: GpuClaimRequest) -> None:
         """Create the claim if the request describes it, and keep it running until it ends."""
         require_workflow_id(f"gpu-claim.{request.id}")
-        if (result := await self._attempts.run(request.id, self._submit(request))) is None:
+        result = await self._attempts.run(request.id, self._submit(request))
+        while result and self._attempts.has_notice:  # it may have been started again as its last attempt ended
+            result = await self._attempts.run(request.id, self._submit(GpuClaimRequest(id=request.id)))
+        if result is None:
             workflow.continue_as_new(GpuClaimRequest(id=request.id))
         if result.error and result.state != "stopped":
             raise failure_to_application_error(DeploymentFailure(**dict(result.error)))

@@ -27,6 +27,11 @@ class TaskAttempts:
         self._is_allocation = False
         self._build: TaskNotice | None = None
 
+    @property
+    def has_notice(self) -> bool:
+        """Whether a notice has arrived that no step has followed yet."""
+        return bool(self._node)
+
     def accept(self, notice: TaskNotice) -> None:
         """Note that the row has been assigned, has finished without running, needs its image, or waits."""
         if notice.build_id:

@@ -1,4 +1,4 @@
-"""Routes that create, list, release and remove GPU claims."""
+"""Routes that create, list, stop, start and remove GPU claims."""
 
 from typing import Annotated
 
@@ -60,7 +60,7 @@ async def create_claim(
     key: IdempotencyKeyDep,
     scope: SecretScopeDep,
 ) -> Claim:
-    """Queue a container that is kept running until it is released. One that can never fit is refused."""
+    """Queue a container that is kept running until it is stopped. One that can never fit is refused."""
     authorize_specs(principal, [submission.spec.container], project)
     container = await resolve_task_source(scope, submission.spec.container)
     spec = submission.spec.model_copy(update={"container": container})
@@ -73,7 +73,9 @@ async def create_claim(
 async def list_claims(
     claims: ClaimsDep,
     projects: VisibleProjectsDep,
-    finished: Annotated[bool | None, Query(description="Only claims that are, or are not, in a final phase.")] = None,
+    finished: Annotated[
+        bool | None, Query(description="Only claims that have, or have not, stopped or failed.")
+    ] = None,
     limit: Annotated[int, Query(ge=1, le=MAX_LISTED_CLAIMS)] = MAX_LISTED_CLAIMS,
 ) -> ClaimList:
     """Return claims, newest first. Their change notices have the kind `task`."""
@@ -93,16 +95,31 @@ async def get_claim(claim_id: TaskId, claims: ClaimsDep) -> Claim:
 
 
 @router.post(
-    "/{claim_id}/release",
-    operation_id="releaseClaim",
-    summary="Release a claim",
+    "/{claim_id}/stop",
+    operation_id="stopClaim",
+    summary="Stop a claim",
     status_code=202,
     responses=error_responses(NotFound, Conflict),
     dependencies=_MANAGE,
 )
-async def release_claim(claim_id: TaskId, claims: ClaimsDep) -> Claim:
-    """Stop and remove its container, and free its capacity. The claim and its output stay for `tasks.retention`."""
-    return await claims.release(claim_id)
+async def stop_claim(claim_id: TaskId, claims: ClaimsDep) -> Claim:
+    """Remove its container, and free its capacity. It keeps its home directory, ports and output."""
+    return await claims.stop(claim_id)
+
+
+@router.post(
+    "/{claim_id}/start",
+    operation_id="startClaim",
+    summary="Start a claim again",
+    status_code=202,
+    responses=error_responses(NotFound, Conflict, InsufficientCapacity),
+    dependencies=[*_MANAGE, require("task.run", "task")],
+)
+async def start_claim(claim_id: TaskId, claims: ClaimsDep, principal: PrincipalDep) -> Claim:
+    """Queue a stopped or failed claim, with a new TTL. One that waits or runs is unchanged; while it stops: 409."""
+    claim = await claims.get(claim_id)
+    authorize_specs(principal, [claim.spec.container], claim.project)
+    return await claims.start(claim_id)
 
 
 @router.delete(
@@ -114,5 +131,5 @@ async def release_claim(claim_id: TaskId, claims: ClaimsDep) -> Claim:
     dependencies=_MANAGE,
 )
 async def remove_claim(claim_id: TaskId, claims: ClaimsDep) -> None:
-    """Release a claim, wait for it, and delete it. If it has not ended 30 s after its grace period: 409."""
+    """Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409."""
     await claims.remove(claim_id)

@@ -2,8 +2,7 @@
 
 import asyncio
 
-from fastapi import APIRouter, WebSocket, WebSocketDisconnect
-from pydantic import ValidationError
+from fastapi import APIRouter, WebSocket
 
 from api.context import ApiContext
 from api.deps import ContextDep
@@ -12,10 +11,10 @@ from api.permissions import require
 from api.routes.logs import find_instances
 from api.schemas.requests import ExecBody, InteractiveExecBody
 from api.streaming.exec_memory_kills import MemoryKillReportingSession
-from api.streaming.exec_websocket import close_websocket_with_error, relay_exec_session
+from api.streaming.exec_websocket import serve_exec_session
 from api.validation.reference_checks import not_running_error
 from api.validation.resource_apps import require_not_upgrading
-from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.errors import Conflict, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName
 from iarnet.models.instance import ExecResult, Instance
 from iarnet.providers.base import ExecSession
@@ -45,20 +44,11 @@ async def exec_command(app: AppName, component: ComponentName, body: ExecBody, c
 @router.websocket("/exec", dependencies=[require("app.exec", "app")])
 async def exec_interactive(socket: WebSocket, app: AppName, component: ComponentName, context: ContextDep) -> None:
     """Run a command interactively. Output is not redacted, because it may be data such as a database dump."""
-    await socket.accept()
-    try:
-        # The command is sent as a message, because URLs are logged.
-        body = InteractiveExecBody.model_validate_json(await socket.receive_text())
-        exec_session = await _start_exec_session(
-            context, app, component, body, reads=body.reads, terminal=body.terminal
-        )
-    except WebSocketDisconnect:
-        return None
-    except ValidationError as error:
-        return await close_websocket_with_error(socket, InvalidInput(str(error), where="first message"))
-    except Exception as error:
-        return await close_websocket_with_error(socket, error)
-    return await relay_exec_session(socket, exec_session)
+    await serve_exec_session(
+        socket,
+        InteractiveExecBody,
+        lambda body: _start_exec_session(context, app, component, body, reads=body.reads, terminal=body.terminal),
+    )
 
 
 async def select_running_instance(context: ApiContext, app: str, component: str, name: str | None) -> Instance:

@@ -2,21 +2,40 @@
 
 import asyncio
 import json
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from typing import TypeVar
 
+from pydantic import BaseModel, ValidationError
 from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
 
 from api.errors import log_internal_error, to_problem_details
-from iarnet.errors import IarnetError
+from iarnet.errors import IarnetError, InvalidInput
 from iarnet.providers.base import ExecSession
 from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_exec_frame
+
+Body = TypeVar("Body", bound=BaseModel)
 
 _OUTPUT_CHANNELS = {"stdout": STDOUT, "stderr": STDERR}
 _MAX_TERMINAL_SIZE = 10_000
 
 
-async def relay_exec_session(socket: WebSocket, exec_session: ExecSession) -> None:
-    """Relay input and output until the command exits or the client disconnects."""
+async def serve_exec_session(
+    socket: WebSocket, model: type[Body], start: Callable[[Body], Awaitable[ExecSession]]
+) -> None:
+    """Start the command that the first message describes, and relay it until it exits or the client disconnects."""
+    await socket.accept()
+    try:
+        # The command is sent as a message, because URLs are logged.
+        exec_session = await start(model.model_validate_json(await socket.receive_text()))
+    except WebSocketDisconnect:
+        return
+    except ValidationError as error:
+        await close_websocket_with_error(socket, InvalidInput(str(error), where="first message"))
+        return
+    except Exception as error:
+        await close_websocket_with_error(socket, error)
+        return
     input_task = asyncio.create_task(_forward_input(socket, exec_session))
     try:
         with suppress(WebSocketDisconnect):

@@ -43,7 +43,7 @@ _STATUSES: dict[WorkflowExecutionStatus | None, DrainStatus] = {
 }
 _TASK_HINTS: dict[TaskKind, str] = {
     "task": "Wait for it to end, or run `iarnet tasks stop {}`.",
-    "claim": "Release it with `iarnet claims release {}`, and create it again.",
+    "claim": "Stop it with `iarnet claims stop {}`, and start it again.",
     "allocation": "Wait for it to expire, or run `iarnet providers allocations release {}`.",
 }
 

@@ -183,7 +183,7 @@ def build_queue_families(queued: Sequence[Task], now: datetime) -> Iterator[Metr
     kinds = Counter(task.kind for task in queued)
     yield _gauge("queue_length", "Entries that wait for capacity.", ("kind",), _count(kinds, get_args(TaskKind)))
     # A retry or a claim waits again from the end of its last attempt.
-    since = (next((a.finished_at for a in task.attempts[-1:]), None) or task.created_at for task in queued)
+    since = (max([t.submitted_at, *(a.finished_at for a in t.attempts[-1:] if a.finished_at)]) for t in queued)
     age_s = max(((now - time).total_seconds() for time in since), default=0)
     yield _gauge(
         "queue_oldest_age_seconds", "Age of the oldest waiting entry; 0 if there is none.", (), [((), age_s)]

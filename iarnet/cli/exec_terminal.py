@@ -6,6 +6,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from typing import IO
 
 from websockets.exceptions import ConnectionClosed
 from websockets.frames import CloseCode
@@ -19,7 +20,9 @@ from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, S
 _READ_SIZE = 1 << 16
 
 
-def attach_terminal(connection: ClientConnection, *, reads: bool, terminal: bool) -> int:
+def attach_terminal(
+    connection: ClientConnection, *, reads: bool, terminal: bool, stdout: IO[bytes] | None = None
+) -> int:
     """Relay input and output until the command exits, and return its exit code.
 
     Raises the error that ended the session, or `NodeUnreachable`.
@@ -27,11 +30,11 @@ def attach_terminal(connection: ClientConnection, *, reads: bool, terminal: bool
     with _raw_mode(connection) if terminal else nullcontext():
         if reads:
             threading.Thread(target=_relay_input, args=(connection,), daemon=True).start()
-        return _relay_output(connection)
+        return _relay_output(connection, stdout or sys.stdout.buffer)
 
 
-def _relay_output(connection: ClientConnection) -> int:
-    files = {STDOUT: sys.stdout.buffer, STDERR: sys.stderr.buffer}
+def _relay_output(connection: ClientConnection, stdout: IO[bytes]) -> int:
+    files = {STDOUT: stdout, STDERR: sys.stderr.buffer}
     hint = "The command may still be running. Check before you repeat it."
     try:
         while data := connection.recv(decode=False):

@@ -96,6 +96,7 @@ Action = Literal[
     "service_config.read",
     "service_config.write",
     "signing_key.rotate",
+    "task.exec",
     "task.manage",
     "task.read",
     "task.run",
@@ -113,6 +114,8 @@ Action = Literal[
 `app.discard` deletes only an application that has never been deployed, and none of its volumes.
 
 `code.read` shows source code, which `app.read` does not. `code.write` saves edits; running them needs `app.deploy`.
+
+`task.exec` runs commands in the caller's own claims and tasks. Those of others also need `app.exec`.
 
 `task.run_process` is needed in addition to `task.run` for a task that runs directly on a host. It is meant for
 administrators.
@@ -258,6 +261,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "service_config.read": ActionRule("project", "deployer"),
     "service_config.write": ActionRule("project", "deployer"),
     "signing_key.rotate": ActionRule("node", "administrator"),
+    "task.exec": ActionRule("project", "deployer"),
     "task.manage": ActionRule("project", "deployer"),
     "task.read": ActionRule("project", "viewer"),
     "task.run": ActionRule("project", "deployer"),

@@ -1,17 +1,17 @@
-"""GPU claims: containers that hold devices and are kept running until they are released."""
+"""GPU claims: containers that hold devices and are kept running until they are stopped."""
 
 from typing import Annotated, Literal, Self
 
 from pydantic import Field, model_validator
 
 from iarnet.models.base import Timestamp, Value, WorkflowRequest
-from iarnet.models.claim_state import ClaimEnding, ClaimEndpoint, ClaimOptions
+from iarnet.models.claim_state import ClaimEndpoint, ClaimOptions
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.task import TaskAttempt, TaskError, TaskId, TaskSpec
 
-ClaimPhase = Literal["Pending", "Scheduled", "Running", "Terminating", "Failed", "Released"] | ClaimEnding
-"""`Pending` waits for capacity, and `Scheduled` holds it. `Failed` and the phases after it are final."""
+ClaimPhase = Literal["Pending", "Scheduled", "Running", "Stopping", "Stopped", "Failed"]
+"""`Pending` waits for capacity, and `Scheduled` holds it. `Stopped` and `Failed` last until a start."""
 
 CONTAINER_FIELDS = frozenset(
     {"name", "image", "command", "entrypoint", "env", "secrets", "working_dir", "user", "stop_grace_period_s"}
@@ -56,11 +56,11 @@ class ClaimStatus(Value):
     """The observed state of a claim.
 
     Attributes:
-        reason: Why it waits, was restarted or has ended.
+        reason: Why it waits, was restarted, is about to be stopped or has stopped.
         error: Set exactly in the phase `Failed`.
         node_name: The node that holds its capacity; empty while there is none. Likewise `provider_id` and `devices`.
         container_id: The provider's ID of the running container; empty while there is none.
-        restarts: How often its container was replaced, for any reason.
+        restarts: How often its container was replaced since it was started, for any reason.
         idle_s: The measured time since it was last active. Null without an idle timeout.
     """
 
@@ -77,7 +77,7 @@ class ClaimStatus(Value):
 
 
 class Claim(Value):
-    """A claim. `attempts` are its last ten containers, oldest first. `finished_at` is set in a final phase."""
+    """A claim. `attempts` are its last ten containers, oldest first. `finished_at` is when it stopped or failed."""
 
     id: TaskId
     project: ProjectName = DEFAULT_PROJECT

@@ -25,11 +25,11 @@ class ClaimPort(Value):
 
 
 class ClaimOptions(Value):
-    """How a claim is reached and when it ends.
+    """How a claim is reached and when it is stopped.
 
     Attributes:
-        ttl_s: The claim expires this long after its creation. Null means never.
-        idle_timeout_s: The claim is reclaimed once it was measured as idle for this long. Null means never.
+        ttl_s: The claim is stopped this long after its creation or its last start. Null means never.
+        idle_timeout_s: The claim is stopped once it was measured as idle for this long. Null means never.
     """
 
     ports: tuple[ClaimPort, ...] = Field(default=(), max_length=16)
@@ -59,17 +59,23 @@ class ClaimState(Value):
 
     Attributes:
         endpoints: One for each of `options.ports`, once a node has opened them.
+        started_at: When it was last started after a stop. Null if it never was.
+        first_attempt: The number of its first container since then.
         crashes: How many containers in a row have ended by themselves soon after their start.
         restart_at: The next container does not start earlier.
         idle_s: The measured time since the container was last active.
         measured_at: The time of the last measurement that `idle_s` includes.
+        used_at: When a session or a forwarded connection last had traffic. Stored only with an idle timeout.
         ending: Why the node has stopped the claim. Null if it has not, or if a user has.
     """
 
     options: ClaimOptions = ClaimOptions()
     endpoints: tuple[ClaimEndpoint, ...] = ()
+    started_at: Timestamp | None = None
+    first_attempt: int = 1
     crashes: int = 0
     restart_at: Timestamp | None = None
     idle_s: float = 0.0
     measured_at: Timestamp | None = None
+    used_at: Timestamp | None = None
     ending: ClaimEnding | None = None

@@ -1,5 +1,6 @@
 """Tasks: workloads that run to completion."""
 
+from datetime import datetime
 from typing import Annotated, Literal, Self, get_args
 
 from pydantic import Field, StringConstraints, field_validator, model_validator
@@ -395,6 +396,11 @@ class Task(Value):
             return build_allocation_name(self.id)
         build_name = build_job_instance_name if self.job else build_task_instance_name
         return build_name(self.id, self.next_attempt_number)
+
+    @property
+    def submitted_at(self) -> datetime:
+        """When it was created, or last started if it is a claim. Its age in the queue counts from then."""
+        return (self.claim.started_at if self.claim else None) or self.created_at
 
     @property
     def needs_slot(self) -> bool:

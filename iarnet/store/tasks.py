@@ -193,7 +193,7 @@ class SqlTaskRepository:
 
     async def delete_finished(self, before: datetime) -> list[Task]:
         """Delete up to 500 tasks."""
-        old = select(_task.id).where(_task.finished_at < before).limit(_PRUNE_BATCH)
+        old = select(_task.id).where(_task.finished_at < before, _task.kind != "claim").limit(_PRUNE_BATCH)
         statement = delete(tasks).where(_task.id.in_(old)).returning(_task.task)
         return await self._database.write(lambda connection: [*connection.execute(statement).scalars()])
 
@@ -291,7 +291,7 @@ def _apply_change(connection: Connection, before: Task, after: Task, now: dateti
         return
     has_finished = after.is_finished and not before.is_finished
     # The workflow learns of the end of an attempt from the activity that ran it.
-    _save(connection, after, notify=has_finished and not before.active_attempt)
+    _save(connection, after, notify=after.is_finished != before.is_finished and not before.active_attempt)
     if before.active_attempt and not after.active_attempt:
         release_leases(connection, [before.active_attempt.instance], now)
         delete_withdrawn_decision(connection, before, after)

@@ -1,4 +1,4 @@
-"""The loop that expires, reclaims and moves claims, and keeps their ports open (decision 0152)."""
+"""The loop that stops expired and idle claims, moves claims, and keeps their ports open (decision 0152)."""
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -1,16 +1,18 @@
-"""Operations on claims: creating, reading, releasing and removing them."""
+"""Operations on claims: creating, reading, stopping, starting and removing them."""
 
 import asyncio
 import socket
 import time
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from secrets import token_hex
 
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound, PortTaken, error_from_details
 from iarnet.models.claim import Claim, ClaimSpec
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec, TaskState
-from iarnet.scheduling.queue.claim_lifecycle import build_claim_row, describe_claim, get_claim_state
+from iarnet.scheduling.queue.claim_lifecycle import build_claim_row, describe_claim, get_claim_state, start_claim
 from iarnet.tasks.service import TaskService
 
 _STOP_MARGIN_S = 30.0
@@ -51,11 +53,11 @@ class ClaimService:
     async def start_here(
         self, container: TaskSpec, actor: str, timeout_s: float, project: str = DEFAULT_PROJECT
     ) -> Claim:
-        """Create a claim on this node's own engine, and return it once it runs. Otherwise it is released.
+        """Create a claim on this node's own engine, and return it once it runs. Otherwise it is deleted.
 
         Raises:
             InsufficientCapacity: It does not fit now.
-            Conflict: It has not started within the timeout, or was released.
+            Conflict: It has not started within the timeout, or was stopped.
             IarnetError: The reason for which it has failed.
         """
         node = self.tasks.policy.node
@@ -71,7 +73,7 @@ class ClaimService:
             return await self._wait_until_running(claim.id, timeout_s)
         except BaseException:
             # Also if the request is cancelled, because its caller never learns the claim's ID.
-            await asyncio.shield(self.tasks.stop(claim.id))
+            await asyncio.shield(self._discard(claim.id))
             raise
 
     async def get(self, claim_id: str) -> Claim:
@@ -81,7 +83,7 @@ class ClaimService:
     async def list_claims(
         self, limit: int, *, is_finished: bool | None = None, projects: ProjectFilter = None
     ) -> list[Claim]:
-        """Return the newest claims, newest first: all, or those that are or are not in a final phase."""
+        """Return the newest claims, newest first: all, or those that have or have not stopped or failed."""
         states: tuple[TaskState, ...] = ()
         if is_finished is not None:
             states = ("stopped", "failed") if is_finished else (*WAITING_STATES, *ACTIVE_STATES)
@@ -89,20 +91,40 @@ class ClaimService:
         providers = await self.tasks.store.providers.list_states()
         return [describe_claim(row, providers) for row in rows]
 
-    async def release(self, claim_id: str) -> Claim:
-        """Request that a claim ends, without waiting for it. A finished claim is unchanged."""
+    async def stop(self, claim_id: str) -> Claim:
+        """Request that a claim stops, without waiting for it. One that has stopped or failed is unchanged."""
         await self._require(claim_id)
         return await self._describe(await self.tasks.stop(claim_id))
 
+    async def start(self, claim_id: str) -> Claim:
+        """Queue a stopped or failed claim again. One that waits or runs is unchanged.
+
+        Raises:
+            Conflict: It is still stopping.
+            InsufficientCapacity: It can no longer fit.
+            NotFound: A secret, a volume, a pool or its allocation no longer exists.
+        """
+        if (row := await self._require(claim_id)).is_finished:
+            await self.tasks.require_runnable([row.spec], [row])
+            row = await self.tasks.store.tasks.update(claim_id, partial(start_claim, now=self.tasks.clock()))
+            self.tasks.announce(row)
+        if row.is_stop_requested:
+            raise Conflict(
+                f"Claim {claim_id} is still stopping.", where=claim_id, hint="Start it once it is Stopped."
+            )
+        return await self._describe(row)
+
     async def remove(self, claim_id: str) -> None:
-        """Release a claim, wait for it and delete it with its log. Raises `Conflict` if it is still ending."""
-        grace_s = (await self.release(claim_id)).spec.container.stop_grace_period_s
+        """Stop a claim, wait for it and delete it with its log and home. Raises `Conflict` while it is stopping."""
+        grace_s = (await self.stop(claim_id)).spec.container.stop_grace_period_s
         if not (await self.tasks.wait(claim_id, grace_s + _STOP_MARGIN_S)).is_finished:
             hint = f"Repeat `iarnet claims rm {claim_id}` later."
-            raise Conflict(
-                f"Claim {claim_id} is released, but its container is still stopping.", where=claim_id, hint=hint
-            )
+            raise Conflict(f"Claim {claim_id} is still stopping.", where=claim_id, hint=hint)
         await self.tasks.remove(claim_id)
+
+    async def _discard(self, claim_id: str) -> None:
+        with suppress(Conflict, NotFound):
+            await self.remove(claim_id)
 
     async def _require(self, claim_id: str) -> Task:
         try:
@@ -119,13 +141,16 @@ class ClaimService:
         return describe_claim(row, await self.tasks.store.providers.list_states())
 
     async def _require_free_ports(self, spec: ClaimSpec) -> None:
-        rows = await self.tasks.store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES), kind="claim")
-        states = [get_claim_state(row) for row in rows if not row.is_stop_requested]
+        if not (ports := {each.host_port: each.host_ip for each in spec.ports if each.host_port}):
+            return
+        # A stopped claim keeps its ports, although nothing listens on them.
+        states = [get_claim_state(row) for row in await self.tasks.store.tasks.list_tasks(kind="claim")]
         taken = {each.host_port for state in states for each in (state.endpoints or state.options.ports)}
-        for port in spec.ports:
-            if port.host_port and (port.host_port in taken or not _can_bind(port.host_ip, port.host_port)):
+        for port, host_ip in ports.items():
+            if port in taken or not _can_bind(host_ip, port):
+                problem = "belongs to another claim" if port in taken else "is in use on this node"
                 hint = "Choose another host port, or omit it to have one allocated."
-                raise PortTaken(f"Host port {port.host_port} is in use on this node.", where="ports", hint=hint)
+                raise PortTaken(f"Host port {port} {problem}.", where="ports", hint=hint)
 
     async def _wait_until_running(self, claim_id: str, timeout_s: float) -> Claim:
         deadline = time.monotonic() + timeout_s

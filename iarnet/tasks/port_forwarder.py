@@ -18,7 +18,9 @@ from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_port_forwarding
 from iarnet.providers.port_relay import SocketStream, relay_connection
 from iarnet.scheduling.queue.claim_lifecycle import get_claim_state
+from iarnet.store.base import Clock
 from iarnet.store.interfaces.tasks import TaskRepository
+from iarnet.tasks.claim_use import ClaimUseRecorder, RecordedStream
 
 # A member may have 256 open calls on another, and supervising its tasks and claims there needs up to 100 of them.
 _MAX_CONNECTIONS_PER_PROVIDER = 128
@@ -41,7 +43,10 @@ class _Listener:
 class ClaimPortForwarder:
     """Keeps a listener for each port of each claim. None is wider than `publish_address`."""
 
-    def __init__(self, tasks: TaskRepository, providers: Providers, *, node: str, publish_address: str) -> None:
+    def __init__(
+        self, tasks: TaskRepository, providers: Providers, clock: Clock, *, node: str, publish_address: str
+    ) -> None:
+        self._clock = clock
         self._tasks = tasks
         self._providers = providers
         self._node = node
@@ -97,16 +102,19 @@ class ClaimPortForwarder:
         try:
             claim = await self._tasks.get(claim_id)
             if claim.state == "running":
-                await self._relay(claim.attempts[-1].provider_id, claim.attempts[-1].instance, port, client)
+                await self._relay(claim, port, client)
         except IarnetError as error:
             log.info("forwarding a connection failed", claim=claim_id, port=port, problem=error.message)
 
-    async def _relay(self, provider_id: str, instance: str, port: int, client: SocketStream) -> None:
+    async def _relay(self, claim: Task, port: int, client: SocketStream) -> None:
+        provider_id, instance = claim.attempts[-1].provider_id, claim.attempts[-1].instance
         if self._connection_counts[provider_id] >= _MAX_CONNECTIONS_PER_PROVIDER:
             raise IarnetError(f"{_MAX_CONNECTIONS_PER_PROVIDER} connections to {provider_id} are already open.")
         self._connection_counts[provider_id] += 1
         try:
             async with require_port_forwarding(self._providers.get(provider_id)).connect(instance, port) as server:
-                await relay_connection(client, server)
+                await relay_connection(
+                    client, RecordedStream(server, ClaimUseRecorder(self._tasks, claim, self._clock))
+                )
         finally:
             self._connection_counts[provider_id] -= 1

@@ -85,29 +85,33 @@ class TaskService:
         try:
             await self.store.tasks.get(tasks[0].id)  # a repetition succeeds even if the providers have changed
         except NotFound:
-            states, pools = await self.store.providers.list_states(), await self.store.pools.list_pools()
-            for name in sorted({each.name for spec in specs for each in spec.volumes if each.name}):
-                await require_named_volume(self.store, tasks[0].project, name)
-            volumes = (await load_volume_statuses(self.store, tasks, states)).get(tasks[0].project, {})
-            for spec in specs:
-                await self._require_secrets(spec, tasks[0].project)
-                self._require_gang_slots(spec)
-                self._require_no_gateway_port(spec, tasks[0].claim)
-                if spec.placement.pool:
-                    await self.store.pools.get(spec.placement.pool)
-                if spec.placement.group:
-                    await self.store.groups.require_membership(spec.placement.group)
-                if spec.allocation:
-                    await self.allocations.check_member(spec, states, tasks[0].claim, tasks[0].project)
-                else:
-                    machines = list_possible_machines(pools, spec.count, self.policy.placement.location.region)
-                    require_possible_fit(spec, [*states, *machines], tasks[0].kind, tasks[0].claim, volumes=volumes)
+            await self.require_runnable(specs, tasks)
             await self.files.check_inputs(tasks)
             if any(spec.source for spec in specs):
                 tasks = await self.builds.plan(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
-        self._announce(stored[0])
+        self.announce(stored[0])
         return stored
+
+    async def require_runnable(self, specs: Sequence[TaskSpec], tasks: Sequence[Task]) -> None:
+        """Raise as `submit` unless the rows that were expanded from the specs could run."""
+        states, pools = await self.store.providers.list_states(), await self.store.pools.list_pools()
+        for name in sorted({each.name for spec in specs for each in spec.volumes if each.name}):
+            await require_named_volume(self.store, tasks[0].project, name)
+        volumes = (await load_volume_statuses(self.store, tasks, states)).get(tasks[0].project, {})
+        for spec in specs:
+            await self._require_secrets(spec, tasks[0].project)
+            self._require_gang_slots(spec)
+            self._require_no_gateway_port(spec, tasks[0].claim)
+            if spec.placement.pool:
+                await self.store.pools.get(spec.placement.pool)
+            if spec.placement.group:
+                await self.store.groups.require_membership(spec.placement.group)
+            if spec.allocation:
+                await self.allocations.check_member(spec, states, tasks[0].claim, tasks[0].project)
+            else:
+                machines = list_possible_machines(pools, spec.count, self.policy.placement.location.region)
+                require_possible_fit(spec, [*states, *machines], tasks[0].kind, tasks[0].claim, volumes=volumes)
 
     async def submit_allocation(
         self, spec: TaskSpec, terms: AllocationTerms, actor: str, project: str = DEFAULT_PROJECT
@@ -125,7 +129,7 @@ class TaskService:
         """Request that a task stops, without waiting for it. A finished task is unchanged. Raises `NotFound`."""
         now = self.clock()
         task = await self.store.tasks.update(task_id, lambda current: request_stop(current, now))
-        self._announce(task)
+        self.announce(task)
         return task
 
     async def wait(self, task_id: str, timeout_s: float) -> Task:
@@ -173,7 +177,8 @@ class TaskService:
         await self.dispatcher.restart_missing_workflows()
         await self.dispatcher.end_orphaned_workflows()
 
-    def _announce(self, task: Task) -> None:
+    def announce(self, task: Task) -> None:
+        """Wake the controllers of this process after a change of a row."""
         self.dispatcher.wake()
         if task.claim:
             self.claims_changed.set()

@@ -144,9 +144,9 @@ def test_user_signs_in_and_makes_a_claim(
     expect(page.get_by_role("log")).to_contain_text("has gpu0")
     claim = node.api("GET", f"/api/v1/claims/{page.url.rpartition('/')[2]}").json()
     assert (claim["actor"], claim["project"]) == ("ada", "vision")
-    click(page, "Release")
-    confirm(page, "Release notebook?", "Release")
-    expect_state(page, "Released")
+    click(page, "Stop")
+    confirm(page, "Stop notebook?", "Stop")
+    expect_state(page, "Stopped")
 
     token = page.evaluate("localStorage['iarnet.token']")
     with page.expect_response("**/api/auth/logout"):

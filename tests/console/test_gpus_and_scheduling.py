@@ -119,7 +119,7 @@ def test_claim_waits_runs_serves_its_port_and_is_deleted(
     browser_errors.allow_status(404, "/api/v1/claims/")
     blocker = allocate(node, "blocker", 1, "A100")
     page = open_page("/ui/gpus/claims")
-    expect(page.get_by_text("No active claims")).to_be_visible()
+    expect(page.get_by_text("No claims yet")).to_be_visible()
     page.get_by_role("link", name="New claim").first.click()
     page.get_by_role("button", name="Create claim").click()
     expect(page.get_by_label("Image", exact=True)).to_be_focused()
@@ -147,6 +147,12 @@ def test_claim_waits_runs_serves_its_port_and_is_deleted(
     address = find_region(page, "Forwarded ports").get_by_role("link").get_attribute("href") or ""
     until(lambda: fetch_text(address) == "has gpu1\n", "the link leads to the container")
     inspect(page, "claim", "[role=log]")
+    expect(find_region(page, "SSH")).to_contain_text(f"iarnet claims ssh {claim_id}")
+    terminal = find_region(page, "Terminal")
+    terminal.get_by_role("button", name="Connect").click()
+    expect(terminal.get_by_role("status")).to_have_text("Connected")
+    page.keyboard.type("echo shell has $IARNET_DEVICES\n")
+    expect(terminal).to_contain_text("shell has gpu1")
 
     command = read_command(find_region(page, "Specification"))
     copy_id = node.ok(*command[:2], "--detach", *command[2:]).out.strip()
@@ -155,14 +161,17 @@ def test_claim_waits_runs_serves_its_port_and_is_deleted(
 
     page.goto("/ui/gpus/claims")
     inspect(page, "claims", "[data-claim]")
-    page.locator(f"[data-claim='{copy_id}']").get_by_role("button", name="Release").click()
-    confirm(page, "Release notebook?", "Release")
-    expect(page.locator("[data-claim]")).to_have_count(1)
+    row = page.locator(f"[data-claim='{copy_id}']")
+    row.get_by_role("button", name="Stop").click()
+    confirm(page, "Stop notebook?", "Stop")
+    expect(row.locator("[data-status]")).to_have_text("Stopped")
     page.goto(f"/ui/tasks/{claim_id}")
     page.get_by_role("button", name="Delete").click()
     confirm(page, "Delete notebook?", "Delete")
-    page.get_by_label("Include ended").check()
-    expect(page.locator("[data-claim] [data-status]")).to_have_text(["Released"])
+    expect(page.locator("[data-claim] [data-status]")).to_have_text(["Stopped"])
+    row.get_by_role("button", name="Start").click()
+    confirm(page, "Start notebook?", "Start")
+    expect(row.locator("[data-status]")).to_have_text("Running")
 
 
 def fetch_text(url: str) -> str:

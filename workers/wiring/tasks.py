@@ -43,7 +43,11 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     )
     tasks, jobs = TaskActivities(service, runner), JobService(service, node.control.standby.require_majority)
     forwarder = ClaimPortForwarder(
-        node.store.tasks, node.providers, node=settings.node_name, publish_address=settings.docker.publish_address
+        node.store.tasks,
+        node.providers,
+        node.clock,
+        node=settings.node_name,
+        publish_address=settings.docker.publish_address,
     )
     claims = ClaimController(service, forwarder, settings.tasks.claim_failover_delay_s)
     schedules = create_job_controller(jobs, node.client)

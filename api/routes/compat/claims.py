@@ -83,7 +83,7 @@ async def get_claim(claim_id: TaskId, claims: ClaimsDep) -> CompatClaim:
     dependencies=[require("task.manage", "task")],
 )
 async def delete_claim(claim_id: TaskId, claims: ClaimsDep) -> None:
-    """Release a claim, wait for it, and delete it. If it has not ended 30 s after its grace period: 409."""
+    """Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409."""
     await claims.remove(claim_id)
 
 

@@ -1,14 +1,17 @@
 """The `claims` commands."""
 
+import os
 import re
 import time
 from collections.abc import Iterator
 from datetime import datetime
+from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
+from iarnet.cli.commands.exec import EXEC_TIMEOUT_S, StdinOption, TtyOption, attach_command
 from iarnet.cli.commands.tasks import format_limits, format_workload, show_task_logs
 from iarnet.cli.option_groups import expand_options
 from iarnet.cli.output import to_single_line
@@ -56,9 +59,9 @@ def create_claim(
             "from all interfaces. Repeatable.",
         ),
     ] = None,
-    ttl: Annotated[str | None, typer.Option(metavar="DURATION", help="End the claim after this time.")] = None,
+    ttl: Annotated[str | None, typer.Option(metavar="DURATION", help="Stop the claim after this time.")] = None,
     idle_timeout: Annotated[
-        str | None, typer.Option(metavar="DURATION", help="End the claim once it has been idle for this time.")
+        str | None, typer.Option(metavar="DURATION", help="Stop the claim once it has been idle for this time.")
     ] = None,
     idempotency_key: Annotated[
         str | None, typer.Option(metavar="KEY", help="Repeating the command with this key shows the first claim.")
@@ -67,7 +70,7 @@ def create_claim(
 ) -> None:
     """Start a container with GPUs, and keep it running.
 
-    Waits until the container runs. Ctrl-C does not release the claim. Options end at IMAGE.
+    Waits until the container runs. Ctrl-C does not stop the claim. Options end at IMAGE.
     """
     session, words = get_session(ctx), command or []
     container = {"image": image, "command": words[1:] if words[:1] == ["--"] else words}
@@ -84,15 +87,12 @@ def create_claim(
         _print_claim(session, _wait_until_stable(session, claim))
 
 
-def list_claims(
-    ctx: typer.Context,
-    show_all: Annotated[bool, typer.Option("--all", help="Include claims that have ended.")] = False,
-) -> None:
+def list_claims(ctx: typer.Context) -> None:
     """List claims, newest first."""
     session = get_session(ctx)
-    found = session.client.get("claims", finished=None if show_all else False)
+    found = session.client.get("claims")
     if session.output.json or not found["claims"]:
-        return session.output.print_result(found, "No claims." if show_all else "No active claims; see --all.")
+        return session.output.print_result(found, "No claims.")
     columns = ("id", "name", "phase", "node", "gpus", "ports", "runs", "reason")
     claims = [_parse_claim(each) for each in found["claims"]]
     return session.output.print_project_table(columns, map(_format_row, claims), [each.project for each in claims])
@@ -107,7 +107,7 @@ def show_claim(ctx: typer.Context, claim_id: _ClaimArgument) -> None:
 def show_claim_logs(
     ctx: typer.Context,
     claim_id: _ClaimArgument,
-    follow: Annotated[bool, typer.Option("--follow", "-f", help="Stream output until the claim ends.")] = False,
+    follow: Annotated[bool, typer.Option("--follow", "-f", help="Stream output until the claim stops.")] = False,
     tail: Annotated[
         int | None,
         typer.Option("--tail", "-n", metavar="N", help="Start with the last N lines.", min=1, max=MAX_LOG_PAGE_LINES),
@@ -117,27 +117,105 @@ def show_claim_logs(
     show_task_logs(ctx, _fetch_claim(get_session(ctx), claim_id).id, follow, tail)
 
 
-def release_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, detach: DetachOption = False) -> None:
-    """Remove the containers of claims, and keep their output."""
+def exec_in_claim(
+    ctx: typer.Context,
+    claim_id: Annotated[str, typer.Argument(metavar="ID", help="A claim or a running task.", show_default=False)],
+    command: Annotated[
+        list[str] | None, typer.Argument(metavar="COMMAND...", help="Defaults to a shell.", show_default=False)
+    ] = None,
+    stdin: StdinOption = False,
+    tty: TtyOption = None,
+) -> None:
+    """Open a shell or run a command in a claim.
+
+    Exits with the command's exit code. The image needs no server. Put options before COMMAND.
+    """
+    session, id = get_session(ctx), _validate_id(claim_id)
+    body = {"command": command or []}
+    if not session.output.json:
+        raise typer.Exit(attach_command(session, ("tasks", id, "exec"), body, stdin=stdin or not command, tty=tty))
+    if not command:
+        raise InvalidInput("A shell has no JSON output.", where="--json", hint="Pass a command, or omit --json.")
+    result = session.client.post("tasks", id, "exec", body=body, within_s=EXEC_TIMEOUT_S)
+    session.output.print_json(result)
+    raise typer.Exit(result["exit_code"])
+
+
+def ssh_to_claim(
+    ctx: typer.Context,
+    claim_id: _ClaimArgument,
+    arguments: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="ARGS...", help="A command, or options of ssh after `--`.", show_default=False),
+    ] = None,
+    key: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="SSH key. Defaults to those of ssh and its agent.")
+    ] = None,
+    print_config: Annotated[
+        bool, typer.Option("--print-config", help="Print an entry for ~/.ssh/config, for scp and editors.")
+    ] = False,
+    stdio: Annotated[bool, typer.Option("--stdio", help="Act as the ProxyCommand of ssh.")] = False,
+) -> None:
+    """Connect to a claim with SSH.
+
+    The connection passes through the node, so the claim needs no port. A missing OpenSSH server is installed.
+    """
+    # Imported lazily: only this command needs the WebSocket library.
+    from iarnet.cli import claim_ssh
+
+    session, id = get_session(ctx), _validate_id(claim_id)
+    if print_config + stdio + bool(arguments) > 1:
+        raise InvalidInput("--print-config, --stdio and ARGS exclude each other.", where="ARGS", hint="Pass one.")
+    if session.output.json and not print_config:
+        raise InvalidInput("SSH has no JSON output.", where="--json", hint="Omit --json, or use `claims exec`.")
+    ssh, key = claim_ssh.require_ssh(), key.expanduser().absolute() if key else None
+    server = claim_ssh.prepare_server(session, id, key)
+    if stdio:
+        raise typer.Exit(claim_ssh.relay_connection(session, id, server))
+    host, options = claim_ssh.build_host_alias(id), claim_ssh.build_ssh_options(session, id, server, key)
+    if not print_config:
+        words = [ssh, *(f"-o{name}={value}" for name, value in options.items()), host, *(arguments or ())]
+        os.execve(ssh, words, claim_ssh.build_proxy_environment(session))
+    if session.remote_address and (session.token or not session.selected_context):
+        note = "The entry contains no token. Set IARNET_TOKEN for ssh, or run `iarnet login` and print it again."
+        session.output.print_note(note, style="yellow")
+    entry = "\n".join([f"Host {host}", *(f"  {name} {value}" for name, value in options.items())])
+    session.output.print_result({"host": host, "options": options}, entry)
+
+
+def start_claim(ctx: typer.Context, claim_id: _ClaimArgument, detach: DetachOption = False) -> None:
+    """Start a stopped or failed claim with its home directory.
+
+    Waits until the container runs. Its TTL and its idle time begin again.
+    """
+    session = get_session(ctx)
+    while _fetch_claim(session, claim_id).status.phase == "Stopping":
+        time.sleep(_POLL_S)
+    claim = _parse_claim(session.client.post("claims", claim_id, "start"))
+    _print_claim(session, claim if detach else _wait_until_stable(session, claim))
+
+
+def stop_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, detach: DetachOption = False) -> None:
+    """Stop claims to free their GPUs, and keep their home directories."""
     session = get_session(ctx)
     ids = [_fetch_claim(session, each).id for each in dict.fromkeys(claim_ids)]
-    claims = [_parse_claim(session.client.post("claims", id, "release")) for id in ids]
-    while not detach and not all(claim.finished_at for claim in claims):
+    claims = [_parse_claim(session.client.post("claims", id, "stop")) for id in ids]
+    while not detach and any(claim.status.phase == "Stopping" for claim in claims):
         time.sleep(_POLL_S)
         claims = [claim if claim.finished_at else _fetch_claim(session, claim.id) for claim in claims]
     session.output.print_result({"claims": claims}, "\n".join(f"{each.id} {each.status.phase}" for each in claims))
 
 
 def remove_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, yes: YesOption = False) -> None:
-    """Release claims, and delete them with their output."""
+    """Delete claims with their home directories and output."""
     session = get_session(ctx)
     ids = [_fetch_claim(session, each).id for each in dict.fromkeys(claim_ids)]
-    confirm_action(session, f"Delete {', '.join(ids)} with all files in the container and all output?", yes=yes)
+    confirm_action(session, f"Delete {', '.join(ids)} with the home directory and all output?", yes=yes)
     for id in ids:
-        session.client.post("claims", id, "release")
+        session.client.post("claims", id, "stop")
     for id in ids:
         # Polled here, because a long grace period would outlast the timeout of the request that deletes it.
-        while not _fetch_claim(session, id).finished_at:
+        while _fetch_claim(session, id).status.phase == "Stopping":
             time.sleep(_POLL_S)
         session.client.delete("claims", id)
         if not session.output.json:
@@ -156,10 +234,14 @@ def _parse_claim(found: schemas.Claim) -> Claim:
     return Claim.model_validate(found, extra="ignore")
 
 
-def _fetch_claim(session: CliSession, claim_id: str) -> Claim:
+def _validate_id(claim_id: str) -> str:
     if not re.fullmatch("[a-z0-9]{1,32}", claim_id):
         raise InvalidInput(f"Invalid claim ID `{claim_id}`.", where="ID", hint="List claims with `iarnet claims ls`.")
-    return _parse_claim(session.client.get("claims", claim_id))
+    return claim_id
+
+
+def _fetch_claim(session: CliSession, claim_id: str) -> Claim:
+    return _parse_claim(session.client.get("claims", _validate_id(claim_id)))
 
 
 def _wait_until_stable(session: CliSession, claim: Claim) -> Claim:
@@ -185,7 +267,8 @@ def _wait_until_running(session: CliSession, claim: Claim) -> Claim:
                 else InstanceFailed(error.message, where=claim.id, hint=error.hint)
             )
         if claim.finished_at:
-            raise Conflict(f"Claim {claim.id} has ended. {status.reason}", where=claim.id, hint="Create another.")
+            hint = f"Run `iarnet claims start {claim.id}`."
+            raise Conflict(f"Claim {claim.id} has stopped. {status.reason}".strip(), where=claim.id, hint=hint)
         place = f" on {status.node_name}" if status.node_name else ""
         if shown != (text := f"Claim {claim.id} is {status.phase}{place}. {status.reason}".strip()):
             session.output.print_note(to_single_line(shown := text))
@@ -211,13 +294,13 @@ def _list_facts(claim: Claim) -> Iterator[tuple[str, str]]:
     yield from (("Runs", format_workload(spec.container, None)), ("Limits", format_limits(spec.container)))
     yield "Volumes", ", ".join(each.describe() for each in spec.container.volumes)
     causes = [each.error.message for each in claim.attempts[:-1] if each.error]
-    yield "Restarts", f"{status.restarts}. {causes[-1]}" if causes else ""
+    yield "Restarts", f"{status.restarts}. {causes[-1]}" if causes and status.restarts else ""
     if spec.idle_timeout_s:
         yield "Idle", f"{format_uptime(status.idle_s or 0)} of {format_uptime(spec.idle_timeout_s)}"
     yield "Project", claim.project
     yield "Created", f"{_format_time(claim.created_at)} by {claim.actor}"
     yield (
-        ("Finished", _format_time(claim.finished_at))
+        ("Stopped", _format_time(claim.finished_at))
         if claim.finished_at
         else ("Expires", _format_time(claim.expires_at))
     )

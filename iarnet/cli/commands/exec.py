@@ -1,14 +1,21 @@
 """The `exec` command."""
 
 import sys
+from collections.abc import Mapping, Sequence
 from typing import Annotated
 
 import typer
 
 from iarnet.cli.arguments import AppArgument, ComponentArgument, validate_app_name, validate_component_name
-from iarnet.cli.session import get_session
+from iarnet.cli.session import CliSession, get_session
 
-_EXEC_TIMEOUT_S = 3600.0
+EXEC_TIMEOUT_S = 3600.0
+
+StdinOption = Annotated[bool, typer.Option("--stdin", "-i", help="Pass standard input to the command.")]
+TtyOption = Annotated[
+    bool | None,
+    typer.Option("--tty/--no-tty", "-t/-T", help="Allocate a TTY. The default in a terminal.", show_default=False),
+]
 
 
 def exec_command(
@@ -18,13 +25,8 @@ def exec_command(
     command: Annotated[
         list[str], typer.Argument(metavar="COMMAND...", help="Command and its arguments.", show_default=False)
     ],
-    stdin: Annotated[bool, typer.Option("--stdin", "-i", help="Pass standard input to the command.")] = False,
-    tty: Annotated[
-        bool | None,
-        typer.Option(
-            "--tty/--no-tty", "-t/-T", help="Allocate a TTY. The default in a terminal.", show_default=False
-        ),
-    ] = None,
+    stdin: StdinOption = False,
+    tty: TtyOption = None,
     instance: Annotated[
         str | None, typer.Option(metavar="NAME", help="Instance to use. Defaults to the first running one.")
     ] = None,
@@ -39,10 +41,17 @@ def exec_command(
     target = {"command": command} | ({"instance": instance} if instance else {})
     if session.output.json:
         result = session.client.post(
-            "apps", app, "components", component, "exec", body=target, within_s=_EXEC_TIMEOUT_S
+            "apps", app, "components", component, "exec", body=target, within_s=EXEC_TIMEOUT_S
         )
         session.output.print_json(result)
         raise typer.Exit(result["exit_code"])
+    raise typer.Exit(attach_command(session, path, target, stdin=stdin, tty=tty))
+
+
+def attach_command(
+    session: CliSession, path: Sequence[str], target: Mapping[str, object], *, stdin: bool, tty: bool | None
+) -> int:
+    """Run a command through an exec route with this process's standard streams, and return its exit code."""
     # Imported lazily: only this path needs the WebSocket library.
     from iarnet.cli.exec_terminal import attach_terminal
 
@@ -52,4 +61,4 @@ def exec_command(
     reads = stdin or terminal
     body = {**target, "reads": reads, "terminal": terminal}
     with session.client.open_websocket(*path, body=body) as connection:
-        raise typer.Exit(attach_terminal(connection, reads=reads, terminal=terminal))
+        return attach_terminal(connection, reads=reads, terminal=terminal)

@@ -427,6 +427,7 @@ class Caller(TypedDict):
             'service_config.read',
             'service_config.write',
             'signing_key.rotate',
+            'task.exec',
             'task.manage',
             'task.read',
             'task.run',
@@ -528,6 +529,7 @@ class Caller(TypedDict):
                 'service_config.read',
                 'service_config.write',
                 'signing_key.rotate',
+                'task.exec',
                 'task.manage',
                 'task.read',
                 'task.run',
@@ -720,10 +722,7 @@ class CompatClaimSpec(TypedDict):
 
 @final
 class CompatClaimStatus(TypedDict):
-    phase: (
-        Literal['Pending', 'Scheduled', 'Running', 'Terminating', 'Failed', 'Released']
-        | Literal['Expired', 'Reclaimed']
-    )
+    phase: Literal['Pending', 'Scheduled', 'Running', 'Stopping', 'Stopped', 'Failed']
     nodeName: str
     container_id: str
     reason: str
@@ -2856,6 +2855,7 @@ class RoleView(TypedDict):
             'service_config.read',
             'service_config.write',
             'signing_key.rotate',
+            'task.exec',
             'task.manage',
             'task.read',
             'task.run',
@@ -2955,6 +2955,7 @@ class RoleView(TypedDict):
             'service_config.read',
             'service_config.write',
             'signing_key.rotate',
+            'task.exec',
             'task.manage',
             'task.read',
             'task.run',
@@ -3439,6 +3440,11 @@ class TaskError(TypedDict):
 
 
 @final
+class TaskExecBody(TypedDict):
+    command: list[str]
+
+
+@final
 class TaskFile(TypedDict):
     path: str
     type: NotRequired[Literal['file', 'directory']]
@@ -3681,6 +3687,7 @@ class TokenScope(TypedDict):
                 'service_config.read',
                 'service_config.write',
                 'signing_key.rotate',
+                'task.exec',
                 'task.manage',
                 'task.read',
                 'task.run',
@@ -4216,19 +4223,19 @@ class ClaimOptions(TypedDict):
 class ClaimState(TypedDict):
     options: NotRequired[ClaimOptions]
     endpoints: NotRequired[list[ClaimEndpoint]]
+    started_at: NotRequired[str | None]
+    first_attempt: NotRequired[int]
     crashes: NotRequired[int]
     restart_at: NotRequired[str | None]
     idle_s: NotRequired[float]
     measured_at: NotRequired[str | None]
+    used_at: NotRequired[str | None]
     ending: NotRequired[Literal['Expired', 'Reclaimed'] | None]
 
 
 @final
 class ClaimStatus(TypedDict):
-    phase: (
-        Literal['Pending', 'Scheduled', 'Running', 'Terminating', 'Failed', 'Released']
-        | Literal['Expired', 'Reclaimed']
-    )
+    phase: Literal['Pending', 'Scheduled', 'Running', 'Stopping', 'Stopped', 'Failed']
     reason: NotRequired[str]
     error: NotRequired[TaskError | None]
     node_name: NotRequired[str]
@@ -5462,6 +5469,7 @@ class RoleList(TypedDict):
             'service_config.read',
             'service_config.write',
             'signing_key.rotate',
+            'task.exec',
             'task.manage',
             'task.read',
             'task.run',

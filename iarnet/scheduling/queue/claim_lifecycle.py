@@ -1,4 +1,4 @@
-"""State transitions of a claim: restarts, moves, expiry and idle reclaim (decision 0152)."""
+"""State transitions of a claim: restarts, moves, stops and starts (decisions 0152 and 0323)."""
 
 import hashlib
 from collections.abc import Sequence
@@ -12,6 +12,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_uptime
 from iarnet.models.task import Task, TaskAttempt, TaskError, TaskSpec
 from iarnet.models.usage import UsageReport
+from iarnet.scheduling.queue.task_builds import BUILDING
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import STOPPED, decide_attempt, request_stop
 
@@ -23,7 +24,9 @@ STABLE_RUN_S = 60.0
 IDLE_CPU_MILLIS = 50
 IDLE_GPU_UTILIZATION = 0.05
 IDLE_BYTES_PER_S = 256
-"""Received and sent together. Typing in an SSH session exceeds it, and keepalives do not."""
+"""Received and sent together. A download exceeds it, and keepalives do not."""
+IDLE_WARNING_SHARE = 0.5
+"""The part of the idle timeout after which the claim's reason announces the stop."""
 
 
 def build_claim_row(spec: ClaimSpec, key: str, actor: str, now: datetime, project: str = DEFAULT_PROJECT) -> Task:
@@ -62,7 +65,8 @@ def end_claim_attempt(task: Task, now: datetime) -> Task:
         return task.model_copy(update=finished | {"state": "stopped", "error": STOPPED})
     was_stable = last.started_at is not None and now - last.started_at >= timedelta(seconds=STABLE_RUN_S)
     crashes = (0 if was_stable else get_claim_state(task).crashes) + _has_crashed(last)
-    if last.outcome == "failed" and last.number == 1 and not (last.started_at or last.was_preempted):
+    is_first = last.number == get_claim_state(task).first_attempt
+    if last.outcome == "failed" and is_first and not (last.started_at or last.was_preempted):
         return task.model_copy(update=finished | {"state": "failed", "error": last.error})
     if crashes >= MAX_CRASHES:
         failed = {"state": "failed", "error": _describe_crash_loop(task), "exit_code": last.exit_code}
@@ -72,16 +76,36 @@ def end_claim_attempt(task: Task, now: datetime) -> Task:
     return update_claim(task.model_copy(update=queued), crashes=crashes, restart_at=restart_at)
 
 
+def start_claim(task: Task, now: datetime) -> Task:
+    """Return a stopped or failed claim at the end of the queue, with a new TTL. Any other claim is unchanged."""
+    if not task.is_finished:
+        return task
+    old = get_claim_state(task)
+    claim = ClaimState(
+        options=old.options, endpoints=old.endpoints, started_at=now, first_attempt=task.next_attempt_number
+    )
+    attempts = tuple(a.model_copy(update={"is_retained": False}) for a in task.attempts[1 - MAX_STORED_ATTEMPTS :])
+    cleared = {"error": None, "exit_code": None, "finished_at": None, "is_stop_requested": False}
+    is_unbuilt = task.build and not task.build.architectures
+    waiting = {"state": "blocked", "message": BUILDING} if is_unbuilt else {"state": "queued"}
+    return task.model_copy(update={**cleared, **waiting, "claim": claim, "attempts": attempts})
+
+
 def evict_attempt(task: Task, number: int, cause: TaskError) -> Task:
     """Return the claim with its attempt given up, so that it moves. It is unchanged if that attempt has ended."""
     attempt = task.active_attempt
     return decide_attempt(task, "lost", cause) if attempt and attempt.number == number else task
 
 
+def record_use(task: Task, now: datetime) -> Task:
+    """Return the claim after traffic in one of its sessions or forwarded connections."""
+    return task if task.is_stop_requested or task.is_finished else update_claim(task, idle_s=0.0, used_at=now)
+
+
 def record_usage(task: Task, report: UsageReport, devices: Sequence[Device]) -> Task:
     """Return the claim with a provider's measurement added to its idle time, which any activity resets.
 
-    Only measured time counts, so an outage of either node never brings a claim closer to being reclaimed.
+    Only measured time counts, so an outage of either node never brings a claim closer to being stopped.
     """
     claim, attempt = get_claim_state(task), task.active_attempt
     if not (attempt and claim.options.idle_timeout_s) or report.time == claim.measured_at:
@@ -97,9 +121,10 @@ def record_usage(task: Task, report: UsageReport, devices: Sequence[Device]) -> 
     )
     if is_active:
         return update_claim(task, idle_s=0.0, measured_at=None)
-    # The first interval may have begun before the container.
-    running_s = max((report.time - (attempt.started_at or report.time)).total_seconds(), 0)
-    return update_claim(task, idle_s=claim.idle_s + min(report.over_s, running_s), measured_at=report.time)
+    # The interval may have begun before the container, or before its last use.
+    since = max(filter(None, (attempt.started_at or report.time, claim.used_at)))
+    unused_s = max((report.time - since).total_seconds(), 0)
+    return update_claim(task, idle_s=claim.idle_s + min(report.over_s, unused_s), measured_at=report.time)
 
 
 def stop_if_due(task: Task, now: datetime) -> Task:
@@ -115,19 +140,30 @@ def stop_if_due(task: Task, now: datetime) -> Task:
 def get_expiry(task: Task) -> datetime | None:
     """Return when a claim expires, or None if it has no TTL."""
     ttl_s = get_claim_state(task).options.ttl_s
-    return task.created_at + timedelta(seconds=ttl_s) if ttl_s else None
+    return task.submitted_at + timedelta(seconds=ttl_s) if ttl_s else None
+
+
+def get_phase(task: Task) -> ClaimPhase:
+    """Return the phase of a claim's row."""
+    if task.is_finished:
+        return "Stopped" if task.state == "stopped" else "Failed"
+    if task.is_stop_requested:
+        return "Stopping"
+    if (attempt := task.active_attempt) is None:
+        return "Pending"
+    return "Running" if task.state == "running" and not attempt.outcome else "Scheduled"
 
 
 def describe_claim(task: Task, providers: Sequence[ProviderState]) -> Claim:
     """Return the public view of a claim's row."""
     claim, attempt = get_claim_state(task), task.active_attempt
-    phase = _get_phase(task)
+    phase = get_phase(task)
     status = ClaimStatus(
         phase=phase,
         reason=_explain_phase(task, phase),
         error=task.error if phase == "Failed" else None,
         endpoints=() if task.is_stop_requested or task.is_finished else claim.endpoints,
-        restarts=max(task.next_attempt_number - 2, 0),
+        restarts=max(task.next_attempt_number - 1 - claim.first_attempt, 0),
         idle_s=claim.idle_s if claim.options.idle_timeout_s else None,
     )
     if attempt:
@@ -181,16 +217,6 @@ def _describe_crash_loop(task: Task) -> TaskError:
     )
 
 
-def _get_phase(task: Task) -> ClaimPhase:
-    if task.is_finished:
-        return (get_claim_state(task).ending or "Released") if task.state == "stopped" else "Failed"
-    if task.is_stop_requested:
-        return "Terminating"
-    if (attempt := task.active_attempt) is None:
-        return "Pending"
-    return "Running" if task.state == "running" and not attempt.outcome else "Scheduled"
-
-
 def _explain_phase(task: Task, phase: ClaimPhase) -> str:
     claim = get_claim_state(task)
     if phase == "Failed":
@@ -200,7 +226,11 @@ def _explain_phase(task: Task, phase: ClaimPhase) -> str:
     if claim.ending == "Reclaimed":
         return f"It was idle for {format_uptime(claim.idle_s)}."
     if task.is_stop_requested:
-        return "It was released."
-    ended = next((each for each in reversed(task.attempts) if each.outcome), None)
+        return ""
+    limit_s = claim.options.idle_timeout_s
+    if phase == "Running" and limit_s and claim.idle_s >= limit_s * IDLE_WARNING_SHARE and not task.message:
+        left = format_uptime(max(limit_s - claim.idle_s, 0))
+        return f"It has been idle for {format_uptime(claim.idle_s)}, and is stopped in {left} unless it is used."
+    ended = next((a for a in reversed(task.attempts) if a.outcome and a.number >= claim.first_attempt), None)
     cause = ended.error.message if ended and ended.error and phase != "Running" else ""
     return " ".join(filter(None, (cause, task.message)))

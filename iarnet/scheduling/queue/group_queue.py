@@ -20,7 +20,7 @@ class MemberQueue(NamedTuple):
 
 def get_queue_rank(task: Task) -> QueueRank:
     """Return a task's place in its group. Tasks that were submitted together with one priority share a turn."""
-    return -task.spec.priority, task.created_at
+    return -task.spec.priority, task.submitted_at
 
 
 def split_by_group(queued: Iterable[Task], providers: Iterable[ProviderState]) -> dict[str, MemberQueue]:
@@ -38,7 +38,7 @@ def split_by_group(queued: Iterable[Task], providers: Iterable[ProviderState]) -
         if ordered := _drop_impossible_prefix(sorted(tasks, key=get_queue_rank), active):
             first, count = ordered[0], len(ordered)
             head = QueueHead(
-                task_id=first.id, priority=first.spec.priority, submitted_at=first.created_at, waiting=count
+                task_id=first.id, priority=first.spec.priority, submitted_at=first.submitted_at, waiting=count
             )
             queues[name] = MemberQueue(head, ordered)
     return queues

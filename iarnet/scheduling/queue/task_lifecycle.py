@@ -290,7 +290,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         is_claim=task.kind == "claim",
         project=task.project,
         capabilities=_list_capabilities(spec),
-        container=spec.build_container_options(),
+        # With its input open, a claim's shell or interpreter waits instead of exiting.
+        container=spec.build_container_options().model_copy(update={"stdin": task.kind == "claim"}),
     )
 
 

@@ -59,7 +59,7 @@ class QueueDecision(NamedTuple):
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
     """Sort tasks, given in the order of their submission, by priority and then age."""
-    return sorted(tasks, key=lambda task: -task.spec.priority)
+    return sorted(tasks, key=lambda task: (-task.spec.priority, task.submitted_at))
 
 
 def build_task_demand(

@@ -94,7 +94,7 @@ class TaskRepository(Protocol):
         ...
 
     async def delete_finished(self, before: datetime) -> list[Task]:
-        """Delete some of the tasks that finished before a time, and return them."""
+        """Delete some of the tasks that finished before a time, and return them. Claims are kept."""
         ...
 
     async def list_notices(self, limit: int) -> list[tuple[Task, int]]:

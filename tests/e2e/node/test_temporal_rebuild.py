@@ -184,8 +184,8 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     release_instance(engine, get_task(node, task)["attempts"][0]["instance"])
     finished = wait_for_end(node, task)
     assert (finished["state"], len(finished["attempts"])) == ("succeeded", 1)
-    node.api("POST", f"/api/v1/claims/{claim}/release").raise_for_status()
-    until(lambda: claim_workflow not in list_open(node), "the claim is released")
+    node.api("POST", f"/api/v1/claims/{claim}/stop").raise_for_status()
+    until(lambda: claim_workflow not in list_open(node), "the claim has stopped")
 
 
 @pytest.mark.slow

@@ -64,7 +64,7 @@ def pair(network: Pair) -> Iterator[Pair]:
     alive = [node for node in nodes if not node.is_dead]
     for node in alive:
         for claim in node.api("GET", f"{_CLAIMS}?finished=false").json()["claims"]:
-            node.api("POST", f"{_CLAIMS}/{claim['id']}/release")
+            node.api("POST", f"{_CLAIMS}/{claim['id']}/stop")
         for task in (each for each in node.api("GET", "/api/v1/tasks").json()["tasks"] if not each["finished_at"]):
             node.api("POST", f"/api/v1/tasks/{task['id']}/stop")
     until(lambda: not any(map(get_reserved_mib, alive)), "all capacity is free", 120)

@@ -97,7 +97,7 @@ def test_allocation_expires_on_time_across_a_restart(pair: Pair) -> None:
     member = ("-m", "64Mi", "--stop-grace-period", "0", "--allocation", allocation["allocation_id"])
     claim = node.ok("--json", "claims", "create", *member, IMAGE, "sleep", "1000").json
     assert (get_allocation(node, allocation)["members"], get_reserved_mib(node)) == ([claim["id"]], 100)
-    node.ok("claims", "release", claim["id"])
+    node.ok("claims", "stop", claim["id"])
 
     node.kill()
     node.up()

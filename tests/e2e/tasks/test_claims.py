@@ -53,7 +53,7 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str, devices: 
 
 @pytest.fixture
 def nodes(network: Nodes) -> Iterator[Nodes]:
-    """Begin with all nodes up, and require that releasing the claims leaves no container and no reservation."""
+    """Begin with all nodes up, and require that stopping the claims leaves no container and no reservation."""
     for node in network:
         if node.is_dead:
             node.restart_host()
@@ -64,7 +64,7 @@ def nodes(network: Nodes) -> Iterator[Nodes]:
     alive = [node for node in network if not node.is_dead]
     for node in alive:
         for claim in list_claims(node):
-            node.api("POST", f"{_CLAIMS}/{claim['id']}/release")
+            node.api("POST", f"{_CLAIMS}/{claim['id']}/stop")
     for node in alive:
         until(lambda node=node: _is_clean(node), f"{node.name} holds nothing", 120)
 
@@ -99,7 +99,7 @@ def test_claim_behind_nat_is_recreated_and_moves_and_keeps_its_address(nodes: No
     until(lambda: _is_clean(hidden), "the old container is removed", 150)
     assert submitter.ok("claims", "logs", id).out.count("serving") == 3
     assert url.removeprefix("http://").rstrip("/") in submitter.ok("claims", "ls").out
-    assert submitter.ok("claims", "release", id).out.strip() == f"{id} Released"
+    assert submitter.ok("claims", "stop", id).out.strip() == f"{id} Stopped"
     assert "COMPLETED" in submitter.temporal("workflow", "result", "--workflow-id", f"gpu-claim.{id}").out
 
 
@@ -125,9 +125,9 @@ def test_concurrent_claims_from_three_nodes_never_share_a_device(nodes: Nodes, d
             status = claim["status"]
             granted = [f"{status['node_name']}/{each['device_id']}" for each in status["devices"]]
             assert list_devices(by_name[status["node_name"]], status["container_id"], devices) == granted
-            node.api("POST", f"{_CLAIMS}/{claim['id']}/release").raise_for_status()
+            node.api("POST", f"{_CLAIMS}/{claim['id']}/stop").raise_for_status()
         for node, claim in running:
-            wait_for_phase(node, claim["id"], "Released")
+            wait_for_phase(node, claim["id"], "Stopped")
 
 
 def test_work_that_waits_for_a_borrowed_claim_does_not_block_the_owner(nodes: Nodes) -> None:
@@ -192,8 +192,8 @@ def test_ttl_idle_time_and_ports_survive_a_restart(nodes: Nodes) -> None:
     start_nodes(node)
     assert get_claim(node, idle)["status"]["idle_s"] >= idle_s
     wait_for_answer(node, f"http://127.0.0.1:{before['endpoints'][0]['host_port']}/", before["container_id"])
-    assert "idle for" in wait_for_phase(node, idle, "Reclaimed")["reason"]
-    wait_for_phase(node, "byhand", "Expired")
+    assert "idle for" in wait_for_phase(node, idle, "Stopped")["reason"]
+    assert "TTL" in wait_for_phase(node, "byhand", "Stopped")["reason"]
     created_at, finished_at = (get_claim(node, "byhand")[key] for key in ("created_at", "finished_at"))
     assert datetime.fromisoformat(finished_at) >= datetime.fromisoformat(created_at) + timedelta(seconds=45)
     assert get_claim(node, busy)["status"]["phase"] == "Running"

@@ -15,6 +15,7 @@ from tests.support.archives import pack_files, unpack_files
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.kubernetes_node import ALL_KINDS, list_objects, run_cluster_node
 from tests.support.node.tasks import (
+    IMAGE,
     MIB,
     describe_script,
     get_task,
@@ -208,3 +209,10 @@ def test_task_survives_a_crash_of_its_node_at_every_step_and_leaves_nothing_behi
     assert node.api("GET", f"/api/v1/tasks/{id}/download?path=note").text == "hi"
     until(lambda: not list_objects(site.cluster, node, TASK_APP), "the namespace is deleted", 150)
     assert node.api("GET", f"/api/v1/providers/{LOCAL_CLUSTER_ID}").json()["reserved"]["memory_bytes"] == 0
+
+
+def test_claim_without_a_command_stays_up_and_has_a_shell(site: Site) -> None:
+    options = ("--cpu", "0.1", "-m", "32Mi", "--stop-grace-period", "0")
+    id = site.node.ok("--json", "claims", "create", *options, IMAGE).json["id"]
+    assert site.node.ok("claims", "exec", id, "sh", "-c", "echo $IARNET_TASK_ATTEMPT").out == "1\n"
+    site.node.ok("claims", "rm", id, "--yes")

@@ -1,6 +1,7 @@
 """The routes for claims, on a real service whose queue is not dispatched."""
 
 import socket
+from datetime import timedelta
 from typing import Any
 
 import httpx
@@ -8,6 +9,8 @@ import pytest
 
 from api.context import ApiContext
 from iarnet.scheduling.queue.task_lifecycle import mark_running
+from iarnet.scheduling.queue.task_queue import order_queue
+from tests.support.users import add_user, bearer
 
 pytestmark = pytest.mark.usefixtures("shop")
 
@@ -35,7 +38,8 @@ async def test_documented_route_shows_each_phase(client: httpx.AsyncClient, shop
     await store.tasks.update(id, lambda row: mark_running(row, shop.clock()).update_attempt(instance_id="c0ffee"))
     assert await read_status() == ("Running", provider.info.home, "c0ffee")
     assert [each["id"] for each in (await client.get(GPU_CLAIMS)).json()] == [id]
-    assert (await client.post(f"{CLAIMS}/{id}/release")).json()["status"]["phase"] == "Terminating"
+    assert (await client.post(f"{CLAIMS}/{id}/stop")).json()["status"]["phase"] == "Stopping"
+    assert "still stopping" in (await client.post(f"{CLAIMS}/{id}/start")).json()["detail"]
 
 
 async def test_claims_and_tasks_have_separate_routes(client: httpx.AsyncClient, shop: ApiContext) -> None:
@@ -48,12 +52,32 @@ async def test_claims_and_tasks_have_separate_routes(client: httpx.AsyncClient, 
     assert (await shop.store.tasks.get(claim_id)).spec.timeout_s == 0
 
 
-async def test_released_claim_is_kept_until_it_is_removed(client: httpx.AsyncClient) -> None:
+async def test_stopped_claim_is_kept_until_it_is_removed(client: httpx.AsyncClient, shop: ApiContext) -> None:
     id = (await create(client)).json()["id"]
-    assert (await client.post(f"{CLAIMS}/{id}/release")).json()["status"]["phase"] == "Released"
+    assert (await client.post(f"{CLAIMS}/{id}/stop")).json()["status"]["phase"] == "Stopped"
+    assert await shop.store.tasks.delete_finished(shop.clock() + timedelta(days=1000)) == []
     listings = [(await client.get(CLAIMS, params={"finished": value})).json()["claims"] for value in (False, True)]
     assert [len(each) for each in listings] == [0, 1]
     assert [(await client.delete(f"{GPU_CLAIMS}/{id}")).status_code for _ in range(2)] == [204, 404]
+
+
+async def test_started_claim_waits_behind_younger_ones(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    older, younger = [(await create(client)).json()["id"] for _ in range(2)]
+    await client.post(f"{CLAIMS}/{older}/stop")
+    await shop.store.tasks.clear_notices({row.id: count for row, count in await shop.store.tasks.list_notices(9)})
+    started = [(await client.post(f"{CLAIMS}/{older}/start")).json()["status"]["phase"] for _ in range(2)]
+    assert started == ["Pending", "Pending"]
+    assert [row.id for row, _ in await shop.store.tasks.list_notices(9)] == [older], "a workflow is started"
+    assert [row.id for row in order_queue(await shop.store.tasks.list_tasks(["queued"]))] == [younger, older]
+
+
+async def test_only_its_creator_enters_a_claim_without_app_exec(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    ada, bob = [bearer(await add_user(shop, name, "deployer")) for name in ("ada", "bob")]
+    eve = bearer(await add_user(shop, "eve", "deployer", permissions=["app.exec"]))
+    id = (await client.post(CLAIMS, json={"spec": {"container": CONTAINER}}, headers=ada)).json()["id"]
+    path, body = f"/api/v1/tasks/{id}/exec", {"command": ["id"]}
+    codes = [(await client.post(path, json=body, headers=each)).json()["code"] for each in (ada, bob, eve)]
+    assert codes == ["Conflict", "Forbidden", "Conflict"], "those who are admitted find that it is not running"
 
 
 async def test_idempotency_key_covers_the_options(client: httpx.AsyncClient) -> None:

@@ -88,7 +88,8 @@ async def test_foreign_rows_look_missing_and_are_not_listed(member: Member) -> N
         assert_looks_missing(await blue.get(path.format(id)), id, await blue.get(path.format(MISSING)))
     for id, path in (
         (task, "/tasks/{}/stop"),
-        (claim, "/claims/{}/release"),
+        (claim, "/claims/{}/stop"),
+        (claim, "/claims/{}/start"),
         (allocation, "/allocations/{}/release"),
     ):
         assert_looks_missing(await blue.post(path.format(id)), id, await blue.post(path.format(MISSING)))

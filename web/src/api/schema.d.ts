@@ -450,7 +450,7 @@ export interface paths {
         post?: never;
         /**
          * Delete a GPU claim
-         * @description Release a claim, wait for it, and delete it. If it has not ended 30 s after its grace period: 409.
+         * @description Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409.
          */
         delete: operations["compatDeleteGpuClaim"];
         options?: never;
@@ -5524,6 +5524,29 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/tasks/{task_id}/exec": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run a command in a claim or task
+         * @description Run a command in the running container and return its output and exit code when it exits. Not idempotent.
+         *
+         *     Another user's claim or task, and a job of an application, also need `app.exec`. A WebSocket on the same path
+         *     streams input and output; see `iarnet/runtime/exec_protocol.py`.
+         */
+        post: operations["executeInTask"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/claims": {
         parameters: {
             query?: never;
@@ -5539,7 +5562,7 @@ export interface paths {
         put?: never;
         /**
          * Create a claim
-         * @description Queue a container that is kept running until it is released. One that can never fit is refused.
+         * @description Queue a container that is kept running until it is stopped. One that can never fit is refused.
          */
         post: operations["createClaim"];
         delete?: never;
@@ -5564,7 +5587,7 @@ export interface paths {
         post?: never;
         /**
          * Remove a claim
-         * @description Release a claim, wait for it, and delete it. If it has not ended 30 s after its grace period: 409.
+         * @description Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409.
          */
         delete: operations["removeClaim"];
         options?: never;
@@ -5572,7 +5595,7 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/api/v1/claims/{claim_id}/release": {
+    "/api/v1/claims/{claim_id}/stop": {
         parameters: {
             query?: never;
             header?: never;
@@ -5582,10 +5605,30 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Release a claim
-         * @description Stop and remove its container, and free its capacity. The claim and its output stay for `tasks.retention`.
+         * Stop a claim
+         * @description Remove its container, and free its capacity. It keeps its home directory, ports and output.
          */
-        post: operations["releaseClaim"];
+        post: operations["stopClaim"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/claims/{claim_id}/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Start a claim again
+         * @description Queue a stopped or failed claim, with a new TTL. One that waits or runs is unchanged; while it stops: 409.
+         */
+        post: operations["startClaim"];
         delete?: never;
         options?: never;
         head?: never;
@@ -8536,7 +8579,7 @@ export interface components {
              */
             groups: string[];
             /** Actions */
-            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /**
              * Projects
              * @example {
@@ -8546,7 +8589,7 @@ export interface components {
              *     }
              */
             projects: {
-                [key: string]: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+                [key: string]: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             };
             /** Expires At */
             expires_at: string | null;
@@ -8812,7 +8855,7 @@ export interface components {
         };
         /**
          * Claim
-         * @description A claim. `attempts` are its last ten containers, oldest first. `finished_at` is set in a final phase.
+         * @description A claim. `attempts` are its last ten containers, oldest first. `finished_at` is when it stopped or failed.
          */
         Claim: {
             /**
@@ -8878,11 +8921,11 @@ export interface components {
         };
         /**
          * ClaimOptions
-         * @description How a claim is reached and when it ends.
+         * @description How a claim is reached and when it is stopped.
          *
          *     Attributes:
-         *         ttl_s: The claim expires this long after its creation. Null means never.
-         *         idle_timeout_s: The claim is reclaimed once it was measured as idle for this long. Null means never.
+         *         ttl_s: The claim is stopped this long after its creation or its last start. Null means never.
+         *         idle_timeout_s: The claim is stopped once it was measured as idle for this long. Null means never.
          */
         ClaimOptions: {
             /**
@@ -8953,10 +8996,13 @@ export interface components {
          *
          *     Attributes:
          *         endpoints: One for each of `options.ports`, once a node has opened them.
+         *         started_at: When it was last started after a stop. Null if it never was.
+         *         first_attempt: The number of its first container since then.
          *         crashes: How many containers in a row have ended by themselves soon after their start.
          *         restart_at: The next container does not start earlier.
          *         idle_s: The measured time since the container was last active.
          *         measured_at: The time of the last measurement that `idle_s` includes.
+         *         used_at: When a session or a forwarded connection last had traffic. Stored only with an idle timeout.
          *         ending: Why the node has stopped the claim. Null if it has not, or if a user has.
          */
         ClaimState: {
@@ -8971,6 +9017,13 @@ export interface components {
              * @default []
              */
             endpoints: components["schemas"]["ClaimEndpoint"][];
+            /** Started At */
+            started_at: string | null;
+            /**
+             * First Attempt
+             * @default 1
+             */
+            first_attempt: number;
             /**
              * Crashes
              * @default 0
@@ -8985,6 +9038,8 @@ export interface components {
             idle_s: number;
             /** Measured At */
             measured_at: string | null;
+            /** Used At */
+            used_at: string | null;
             /** Ending */
             ending: ("Expired" | "Reclaimed") | null;
         };
@@ -8993,16 +9048,19 @@ export interface components {
          * @description The observed state of a claim.
          *
          *     Attributes:
-         *         reason: Why it waits, was restarted or has ended.
+         *         reason: Why it waits, was restarted, is about to be stopped or has stopped.
          *         error: Set exactly in the phase `Failed`.
          *         node_name: The node that holds its capacity; empty while there is none. Likewise `provider_id` and `devices`.
          *         container_id: The provider's ID of the running container; empty while there is none.
-         *         restarts: How often its container was replaced, for any reason.
+         *         restarts: How often its container was replaced since it was started, for any reason.
          *         idle_s: The measured time since it was last active. Null without an idle timeout.
          */
         ClaimStatus: {
-            /** Phase */
-            phase: ("Pending" | "Scheduled" | "Running" | "Terminating" | "Failed" | "Released") | ("Expired" | "Reclaimed");
+            /**
+             * Phase
+             * @enum {string}
+             */
+            phase: "Pending" | "Scheduled" | "Running" | "Stopping" | "Stopped" | "Failed";
             /**
              * Reason
              * @default
@@ -9513,8 +9571,11 @@ export interface components {
          * @description The state of a claim. `nodeName` is set from the phase `Scheduled`, and `container_id` while it runs.
          */
         CompatClaimStatus: {
-            /** Phase */
-            phase: ("Pending" | "Scheduled" | "Running" | "Terminating" | "Failed" | "Released") | ("Expired" | "Reclaimed");
+            /**
+             * Phase
+             * @enum {string}
+             */
+            phase: "Pending" | "Scheduled" | "Running" | "Stopping" | "Stopped" | "Failed";
             /** Nodename */
             nodeName: string;
             /** Container Id */
@@ -20252,7 +20313,7 @@ export interface components {
             /** Roles */
             roles: components["schemas"]["RoleView"][];
             /** Member Actions */
-            member_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            member_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** Permissions */
             permissions: components["schemas"]["PermissionView"][];
         };
@@ -20274,9 +20335,9 @@ export interface components {
              *       "logs.read"
              *     ]
              */
-            project_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            project_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
-            all_projects_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            all_projects_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * RollbackBody
@@ -22276,6 +22337,19 @@ export interface components {
             hint: string;
         };
         /**
+         * TaskExecBody
+         * @description Command as an argument vector. For shell syntax, use `["sh", "-c", "…"]`.
+         */
+        TaskExecBody: {
+            /**
+             * Command
+             * @example [
+             *       "nvidia-smi"
+             *     ]
+             */
+            command: string[];
+        };
+        /**
          * TaskExplanation
          * @description The placements of a task, claim or allocation, newest first. `waiting` is set while it waits.
          */
@@ -23089,7 +23163,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -24728,7 +24802,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * CloudSettings
@@ -34068,10 +34142,37 @@ export interface operations {
             default: components["responses"]["Problem"];
         };
     };
+    executeInTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TaskExecBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ExecResult"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
     listClaims: {
         parameters: {
             query?: {
-                /** @description Only claims that are, or are not, in a final phase. */
+                /** @description Only claims that have, or have not, stopped or failed. */
                 finished?: boolean;
                 limit?: number;
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
@@ -34170,7 +34271,33 @@ export interface operations {
             default: components["responses"]["Problem"];
         };
     };
-    releaseClaim: {
+    stopClaim: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                claim_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Claim"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    startClaim: {
         parameters: {
             query?: never;
             header?: {

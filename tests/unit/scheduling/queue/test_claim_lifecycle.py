@@ -1,4 +1,4 @@
-"""Restarts, moves, expiry and idle time of claims."""
+"""Restarts, moves, stops, starts, expiry and idle time of claims."""
 
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -6,8 +6,10 @@ from typing import Any
 import pytest
 
 from iarnet.models.claim import ClaimSpec, ClaimStatus
+from iarnet.models.claim_state import ClaimEndpoint
 from iarnet.models.devices import Device, DeviceGrant
 from iarnet.models.task import Task, TaskError, TaskOutcome, TaskSpec
+from iarnet.models.task_source import TaskBuild
 from iarnet.models.usage import InstanceReading, Usage, UsageReport
 from iarnet.scheduling.queue import claim_lifecycle as claims
 from iarnet.scheduling.queue.task_lifecycle import begin_attempt, decide_attempt, mark_running, request_stop
@@ -83,21 +85,57 @@ def test_eviction_spares_a_newer_container() -> None:
     assert claims.evict_attempt(claim, 2, EXITED).attempts[-1].outcome == "lost"
 
 
-def test_ttl_ends_a_waiting_and_a_running_claim_but_does_not_rename_a_release() -> None:
-    claim, due = build_claim(ttl_s=60), NOW + timedelta(seconds=60)
+def test_ttl_stops_a_waiting_and_a_running_claim_but_does_not_explain_a_users_stop() -> None:
+    claim, due, expired = build_claim(ttl_s=60), NOW + timedelta(seconds=60), "Its TTL of 1m0s has passed."
     assert claims.stop_if_due(claim, due - timedelta(seconds=1)) == claim
-    assert get_status(claims.stop_if_due(claim, due)).phase == "Expired"
-    for running, phase in ((start(claim), "Expired"), (request_stop(start(claim), NOW), "Released")):
+    assert get_status(claims.stop_if_due(claim, due)).reason == expired
+    for running, reason in ((start(claim), expired), (request_stop(start(claim), NOW), "")):
         stopping = claims.stop_if_due(running, due)
-        ended = claims.end_claim_attempt(decide_attempt(stopping, "stopped"), due)
-        assert (get_status(stopping).phase, get_status(ended).phase) == ("Terminating", phase)
+        ended = get_status(claims.end_claim_attempt(decide_attempt(stopping, "stopped"), due))
+        assert (get_status(stopping).phase, ended.phase, ended.reason) == ("Stopping", "Stopped", reason)
+
+
+def test_start_renews_the_ttl_and_keeps_the_ports() -> None:
+    endpoints = (ClaimEndpoint(port=22, node="n", host_ip="127.0.0.1", host_port=2222),)
+    due = NOW + timedelta(seconds=60)
+    stopping = claims.stop_if_due(start(claims.update_claim(build_claim(ttl_s=60), endpoints=endpoints)), due)
+    assert claims.start_claim(stopping, due) == stopping
+    started = claims.start_claim(claims.end_claim_attempt(decide_attempt(stopping, "stopped", EXITED), due), due)
+    assert get_status(claims.stop_if_due(started, due)) == ClaimStatus(phase="Pending", endpoints=endpoints)
+    assert (claims.get_expiry(started), get_status(start(started)).restarts) == (due + timedelta(seconds=60), 0)
+
+
+def test_failed_claim_starts_like_a_new_one() -> None:
+    claim = build_claim()
+    for _ in range(3):
+        for _ in range(claims.MAX_CRASHES):
+            assert not claim.is_finished
+            claim = run(claim)
+        assert get_status(claim).phase == "Failed"
+        claim = claims.start_claim(claim, NOW)
+    refused = claims.end_claim_attempt(decide_attempt(begin_attempt(claim, "p", NOW), "failed", EXITED), NOW)
+    assert (refused.state, [each.number for each in refused.attempts]) == ("failed", [*range(7, 17)])
+
+
+def test_claim_that_was_stopped_during_its_build_is_built_at_its_start() -> None:
+    stopped = request_stop(build_claim().model_copy(update={"build": TaskBuild()}), NOW)
+    assert claims.start_claim(stopped, NOW).awaits_build
+
+
+def test_idle_time_counts_from_the_last_use_and_the_reason_warns() -> None:
+    idle = measure(start(build_claim(idle_timeout_s=30)), 10)
+    warned = measure(idle, 20)
+    assert get_status(idle).reason == ""
+    assert get_status(warned).reason == "It has been idle for 20s, and is stopped in 10s unless it is used."
+    used = get_status(measure(claims.record_use(warned, NOW + timedelta(seconds=27)), 30))
+    assert (used.phase, used.idle_s, used.reason) == ("Running", 3, "")
 
 
 @pytest.mark.parametrize("activity", [{"cpu_millis": 50}, {"sent_bytes_per_s": 256}, {"utilization": 0.05}])
 def test_any_activity_resets_the_idle_time(activity: dict[str, float]) -> None:
     idle = measure(start(build_claim(idle_timeout_s=20)), 10)
     assert (get_status(idle).idle_s, get_status(measure(idle, 20, **activity)).idle_s) == (10, 0)
-    assert claims.get_claim_state(measure(idle, 20)).ending == "Reclaimed"
+    assert get_status(measure(idle, 20)).reason == "It was idle for 20s."
 
 
 def test_only_measured_time_is_idle_time() -> None:

@@ -1,6 +1,6 @@
 import { useQuery } from "@tanstack/react-query";
-import { CircleStop, Trash2 } from "lucide-react";
-import { useState } from "react";
+import { CircleStop, Play, Trash2 } from "lucide-react";
+import { lazy, Suspense, useState } from "react";
 import { useNavigate, useParams } from "react-router";
 import { Can, ProjectScope } from "@/access";
 import type { Schemas } from "@/api/client";
@@ -39,7 +39,10 @@ import { type Claim, claimQuery } from "./queries";
 
 const SSH_PORT = 22;
 
-/** Show a claim: its phase, devices, ports, output and specification. */
+// The terminal emulator is large, and the rest of the page must not wait for it.
+const ClaimAccess = lazy(async () => ({ default: (await import("./ClaimAccess")).ClaimAccess }));
+
+/** Show a claim: its phase, devices, ports, terminal, output and specification. */
 export default function ClaimPage() {
   const t = useT();
   const { id = "" } = useParams();
@@ -74,6 +77,7 @@ function ClaimHeader({ claim, onAction }: { claim: Claim; onAction: (pending: Pe
   const language = useLanguage();
   const { id, status, finished_at, expires_at } = claim;
   const isWaiting = status.phase === "Pending";
+  const action = finished_at ? "start" : "stop";
   const facts = [
     { label: "ID", value: <CopyableId id={id} /> },
     { label: t("claims.created"), value: <RelativeTime time={claim.created_at} /> },
@@ -95,12 +99,10 @@ function ClaimHeader({ claim, onAction }: { claim: Claim; onAction: (pending: Pe
         <>
           {(isWaiting || claim.attempts.length > 0) && <WhyButton id={id} isWaiting={isWaiting} />}
           <Can action="task.manage" project={claim.project}>
-            {!finished_at && (
-              <Button disabled={status.phase === "Terminating"} onClick={() => onAction({ action: "release", claim })}>
-                <CircleStop />
-                {t("release.label")}
-              </Button>
-            )}
+            <Button disabled={status.phase === "Stopping"} onClick={() => onAction({ action, claim })}>
+              {finished_at ? <Play /> : <CircleStop />}
+              {t(`${action}.label`)}
+            </Button>
             <Button onClick={() => onAction({ action: "delete", claim })}>
               <Trash2 />
               {t("delete.label")}
@@ -151,6 +153,11 @@ function ClaimDetails({ claim }: { claim: Claim }) {
           </ul>
         </Card>
       )}
+      <Can action="task.exec">
+        <Suspense>
+          <ClaimAccess claim={claim} />
+        </Suspense>
+      </Can>
       {(claim.attempts.length > 0 || claim.spec.container.source || !claim.finished_at) && (
         <TaskLog task={claim} kind="claim" />
       )}

@@ -7,16 +7,14 @@ const TONES: Record<Claim["status"]["phase"], Tone> = {
   Pending: "warning",
   Scheduled: "info",
   Running: "success",
-  Terminating: "info",
+  Stopping: "info",
+  Stopped: "neutral",
   Failed: "danger",
-  Released: "neutral",
-  Expired: "neutral",
-  Reclaimed: "neutral",
 };
 
 /** An action on a claim that awaits the user's confirmation. */
 export interface PendingAction {
-  action: "release" | "delete";
+  action: "stop" | "start" | "delete";
   claim: Claim;
 }
 
@@ -43,20 +41,20 @@ export function ClaimActionDialog(props: PendingAction & { onClose: () => void; 
   const { action, claim } = props;
   const name = getClaimName(claim);
   async function perform() {
-    if (action === "release") await api.POST("/api/v1/claims/{claim_id}/release", selectClaim(claim.id));
-    else await api.DELETE("/api/v1/claims/{claim_id}", selectClaim(claim.id));
+    if (action === "delete") await api.DELETE("/api/v1/claims/{claim_id}", selectClaim(claim.id));
+    else await api.POST(`/api/v1/claims/{claim_id}/${action}`, selectClaim(claim.id));
     toast.success(t(`${action}.done`, { name }));
     await props.onDone?.();
   }
   return (
     <ConfirmDialog
       open
-      destructive
+      destructive={action !== "start"}
       onOpenChange={props.onClose}
       title={t(`${action}.title`, { name })}
       description={t(`${action}.effect`)}
       confirmLabel={t(`${action}.label`)}
-      cli={["claims", action === "release" ? "release" : "rm", claim.id]}
+      cli={["claims", action === "delete" ? "rm" : action, claim.id]}
       onConfirm={perform}
     />
   );

@@ -1,5 +1,5 @@
-import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { CircleStop, Gpu, Trash2 } from "lucide-react";
+import { useQuery } from "@tanstack/react-query";
+import { CircleStop, Gpu, Play } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
 import { Can } from "@/access";
@@ -7,7 +7,6 @@ import {
   Button,
   Card,
   CardHeader,
-  Checkbox,
   CopyCliCommand,
   EmptyState,
   IconButton,
@@ -23,7 +22,6 @@ import {
 } from "@/components";
 import { formatGrants, Limits } from "@/features/tasks/TaskParts";
 import { describeProgram } from "@/features/tasks/tasks";
-import { useQueryParam } from "@/lib/hooks";
 import { ClaimActionDialog, getClaimName, type PendingAction, PhaseBadge } from "./ClaimParts";
 import { useT } from "./locales";
 import { NewClaimButton } from "./NewClaimButton";
@@ -31,19 +29,11 @@ import { type Claim, claimsQuery } from "./queries";
 
 const ROWS = 50;
 
-/** Show the claims, newest first. `?ended=true` includes those that have ended. */
+/** Show the claims, newest first. */
 export default function ClaimsPage() {
   const t = useT();
-  const [param, setParam] = useQueryParam("ended", "false");
-  const includesEnded = param === "true";
-  const query = useQuery({ ...claimsQuery(includesEnded), placeholderData: keepPreviousData });
+  const query = useQuery(claimsQuery);
   const [pending, setPending] = useState<PendingAction>();
-  const actions = (
-    <>
-      <Checkbox label={t("claims.showEnded")} checked={includesEnded} onCheckedChange={(on) => setParam(String(on))} />
-      <CopyCliCommand compact args={["claims", "ls", includesEnded && "--all"]} />
-    </>
-  );
   return (
     <Page>
       <PageHeader
@@ -52,7 +42,7 @@ export default function ClaimsPage() {
         actions={<NewClaimButton variant="primary" />}
       />
       <Card>
-        <CardHeader title={t("claims.title")} actions={actions} />
+        <CardHeader title={t("claims.title")} actions={<CopyCliCommand compact args={["claims", "ls"]} />} />
         <QueryState query={query}>
           {(claims) =>
             claims.length ? (
@@ -60,7 +50,7 @@ export default function ClaimsPage() {
             ) : (
               <EmptyState
                 icon={Gpu}
-                title={t(includesEnded ? "claims.empty" : "claims.noneActive")}
+                title={t("claims.empty")}
                 description={t("claims.emptyHint")}
                 action={<NewClaimButton />}
               />
@@ -112,7 +102,7 @@ function ClaimRow({ claim, onAction }: { claim: Claim; onAction: (pending: Pendi
   const t = useT();
   const { status, spec } = claim;
   const name = getClaimName(claim);
-  const action = claim.finished_at ? "delete" : "release";
+  const action = claim.finished_at ? "start" : "stop";
   return (
     <tr data-claim={claim.id}>
       <Td>
@@ -143,7 +133,7 @@ function ClaimRow({ claim, onAction }: { claim: Claim; onAction: (pending: Pendi
       <Td data-actions className="text-right">
         <Can action="task.manage" project={claim.project}>
           <IconButton size="sm" label={t(`${action}.named`, { name })} onClick={() => onAction({ action, claim })}>
-            {action === "delete" ? <Trash2 /> : <CircleStop />}
+            {action === "start" ? <Play /> : <CircleStop />}
           </IconButton>
         </Can>
       </Td>

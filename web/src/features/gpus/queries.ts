@@ -13,14 +13,11 @@ export const devicesQuery = queryOptions({
   refetchInterval: MEASURE_INTERVAL_MS,
 });
 
-/** Return the query for the claims, newest first. */
-export function claimsQuery(includesEnded: boolean) {
-  const query = { finished: includesEnded ? undefined : false };
-  return queryOptions({
-    queryKey: ["tasks", "claims", includesEnded],
-    queryFn: async () => (await unwrap(api.GET("/api/v1/claims", { params: { query } }))).claims,
-  });
-}
+/** The claims, newest first. */
+export const claimsQuery = queryOptions({
+  queryKey: ["tasks", "claims"],
+  queryFn: async () => (await unwrap(api.GET("/api/v1/claims"))).claims,
+});
 
 /** Return the query for one claim. */
 export function claimQuery(id: string) {

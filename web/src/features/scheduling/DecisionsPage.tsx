@@ -111,7 +111,7 @@ function WaitingCard() {
   const t = useT();
   const [limit, setLimit] = useState(WAITING_ROWS);
   const tasks = useQuery(queueQuery);
-  const claims = useQuery(claimsQuery(false));
+  const claims = useQuery(claimsQuery);
   const allocations = useQuery(allocationsQuery(false));
   const failed = [tasks, claims, allocations].find(({ data, error }) => error && !data);
   const waiting = [

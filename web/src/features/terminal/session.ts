@@ -9,10 +9,10 @@ const MAX_UNWRITTEN_BYTES = 4_000_000;
 
 /** The command to run, and where. */
 export interface ExecTarget {
-  app: string;
-  component: string;
-  instance: string;
-  command: readonly string[];
+  /** The path of an exec route. */
+  path: string;
+  /** The route's first message. */
+  request: { command: readonly string[]; instance?: string };
 }
 
 export type SessionStatus =
@@ -22,8 +22,7 @@ export type SessionStatus =
 
 /** Run a command with `terminal` as its TTY. Return a function that disconnects without reporting a status. */
 export function attachSession(terminal: Terminal, target: ExecTarget, report: (status: SessionStatus) => void) {
-  const { app, component, instance, command } = target;
-  const socket = openSocket(`/api/v1/apps/${encodeURIComponent(app)}/components/${encodeURIComponent(component)}/exec`);
+  const socket = openSocket(target.path);
   const encoder = new TextEncoder();
   let unwritten = 0;
 
@@ -54,7 +53,7 @@ export function attachSession(terminal: Terminal, target: ExecTarget, report: (s
   }
 
   socket.onopen = () => {
-    socket.send(JSON.stringify({ command, instance, reads: true, terminal: true }));
+    socket.send(JSON.stringify({ ...target.request, reads: true, terminal: true }));
     sendSize();
     report({ state: "connected" });
   };
