@@ -3,8 +3,8 @@
 import sqlalchemy as sa
 from alembic import op
 
-revision = "0159_from_0158"
-down_revision = "0158_from_0157"
+revision = "0160_from_0159"
+down_revision = "0159_from_0158"
 
 
 def upgrade() -> None:
