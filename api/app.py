@@ -103,6 +103,7 @@ from api.routes import (
     uploads,
     usage,
     users,
+    volume_files,
     volumes,
     workflow_replay,
 )
@@ -224,6 +225,7 @@ ROUTERS = (
     registries.router,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     saved_files.router,
+    volume_files.router,
     resource_form.router,
     change_notices.router,
     graphql.router,
@@ -287,6 +289,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
             Middleware(
                 BodyLimitMiddleware,
                 path_limits=public_limits | task_files.BODY_LIMITS | uploads.BODY_LIMITS | push.BODY_LIMITS,
+                route_limits=volume_files.BODY_LIMITS,
             ),
             Middleware(ForwardingMiddleware, routes=routes),
             Middleware(IdempotencyMiddleware, routes=routes),

@@ -34,6 +34,7 @@ from workflows.scheduled_job import ScheduledJob
 from workflows.select_providers import SelectProviders
 from workflows.stop_app import StopApp
 from workflows.swarm_group import SwarmGroup
+from workflows.transfer_files import TransferFiles
 from workflows.unbind_resource import UnbindResource
 from workflows.upgrade_resource import UpgradeResource
 
@@ -47,6 +48,7 @@ WORKFLOWS = (
     DeleteApp,
     MoveComponents,
     DrainProvider,
+    TransferFiles,
     DeployResource,
     UpgradeResource,
     DeleteResource,

@@ -1,5 +1,6 @@
 """Middleware that limits the size of request bodies."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -19,19 +20,21 @@ MAX_PUBLIC_BODY_BYTES = 32 * 1024
 class BodyLimitMiddleware:
     """ASGI middleware that rejects bodies over `limit` bytes, by `Content-Length` or while they stream in.
 
-    `path_limits` replaces the limit for single paths.
+    `path_limits` replaces the limit for single paths, and `route_limits` for those that match a pattern.
     """
 
     app: ASGIApp
     limit: int = MAX_BODY_BYTES
     path_limits: Mapping[str, int] = field(default_factory=dict)
+    route_limits: Mapping[re.Pattern[str], int] = field(default_factory=dict)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass a request on, counting the bytes of its body."""
         if scope["type"] != "http":
             await self.app(scope, receive, send)
             return
-        limit = self.path_limits.get(scope["path"], self.limit)
+        matching = (limit for pattern, limit in self.route_limits.items() if pattern.match(scope["path"]))
+        limit = self.path_limits.get(scope["path"], next(matching, self.limit))
         if self._content_length(scope) > limit:
             await problem_response(self._too_large(limit))(scope, receive, send)
             return

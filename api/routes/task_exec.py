@@ -60,7 +60,7 @@ async def exec_in_task(
     Another user's claim or task, and a job of an application, also need `app.exec`. A WebSocket on the same path
     streams input and output; see `iarnet/runtime/exec_protocol.py`.
     """
-    task = await _get_permitted_task(context, task_id, principal)
+    task = await get_permitted_task(context, task_id, principal)
     redact = await _load_redactor(context, task)
     result = await collect_exec_result(await _start_session(context, task, _InteractiveBody(command=body.command)))
     return result.model_copy(update={"output": await asyncio.to_thread(redact, result.output)})
@@ -71,11 +71,12 @@ async def exec_in_task_interactive(
     socket: WebSocket, task_id: TaskId, context: ContextDep, principal: PrincipalDep
 ) -> None:
     """Run a command interactively. Output is not redacted, because it may be data such as an SSH connection."""
-    task = await _get_permitted_task(context, task_id, principal)
+    task = await get_permitted_task(context, task_id, principal)
     await serve_exec_session(socket, _InteractiveBody, lambda body: _start_session(context, task, body))
 
 
-async def _get_permitted_task(context: ApiContext, task_id: str, principal: Principal) -> Task:
+async def get_permitted_task(context: ApiContext, task_id: str, principal: Principal) -> Task:
+    """Return a task whose container and files the principal may reach. Raises `NotFound` or `Forbidden`."""
     task = await context.store.tasks.get(task_id)
     if task.job or task.actor != principal.name:
         authorize(principal, "app.exec", Resource(kind="task", name=task.id, project=task.project))

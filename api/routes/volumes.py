@@ -6,7 +6,7 @@ from pydantic import Field
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
-from api.permissions import AccessDep, VisibleAppsDep, require
+from api.permissions import AccessDep, VisibleAppsDep, VisibleProjectsDep, require
 from api.views.volumes import VolumeView, list_volume_views
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
 from iarnet.models.base import AppName, ComponentName, PlainText, Value
@@ -49,14 +49,14 @@ class ConfirmedVolumes(Value):
     dependencies=[require("volume.read", "app")],
 )
 async def list_volumes(
-    context: ContextDep, access: AccessDep, apps: VisibleAppsDep, app: PlainText = ""
+    context: ContextDep, access: AccessDep, apps: VisibleAppsDep, projects: VisibleProjectsDep, app: PlainText = ""
 ) -> VolumeList:
     """Return all volumes, or those of one application, including deleted applications."""
     if app:
         await access.authorize("app", app)
-    return VolumeList(
-        volumes=[each for each in await list_volume_views(context, app) if app or is_visible(each.app, apps)]
-    )
+    found = await list_volume_views(context, app)
+    visible = (v for v in found if (is_visible(v.project, projects) if v.project else is_visible(v.app, apps)))
+    return VolumeList(volumes=found if app else list(visible))
 
 
 @router.delete(
@@ -85,6 +85,12 @@ async def delete_volume(
     """
     key = f"{component}/{volume}"
     found = await _find_volume(context, app, key, provider)
+    if found.copy_of:
+        hint = "The node deletes it when it is unused for long, or the disk is nearly full."
+        raise Conflict(f"Volume {found.name} is a cached copy of {found.copy_of}.", where=found.name, hint=hint)
+    if found.project and found.state != "orphaned":
+        hint = f"Remove both with `iarnet {found.kind}s rm {component}`."
+        raise Conflict(f"Volume {found.name} belongs to the {found.kind} {component}.", where=found.name, hint=hint)
     if any(each.name == app and each.status in CHANGING_STATUSES for each in await context.store.apps.list()):
         hint = f"Wait for it to end; follow it with `iarnet status {app}`."
         raise ChangeInProgress(f"A change of {app} is in progress.", where=app, hint=hint)

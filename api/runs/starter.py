@@ -30,6 +30,7 @@ from iarnet.models.move import MOVE_WORKFLOW, MoveRequest
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.retention import PruneRequest
 from iarnet.models.setting_change import SETTING_ACTIONS
+from iarnet.models.volume_transfer import TRANSFER_WORKFLOW, TransferRequest
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     ChangeRequest,
@@ -150,6 +151,11 @@ class WorkflowStarter:
         """Start a `Prune` workflow for one node."""
         summary = f"prune {request.node}{' (dry run)' if request.dry_run else ''}"
         return await self._start_maintenance("Prune", request, f"prune.{secrets.token_hex(6)}", summary)
+
+    async def transfer(self, request: TransferRequest) -> RunAccepted:
+        """Start a `TransferFiles` workflow."""
+        id, verb = f"transfer.{request.app}.{secrets.token_hex(6)}", "write" if request.writable else "read"
+        return await self._start_maintenance(TRANSFER_WORKFLOW, request, id, f"{verb} {request.app}/{request.key}")
 
     async def open_backup_target(self, request: OpenTargetRequest, *, is_new: bool = True) -> RunAccepted:
         """Start an `OpenBackupTarget` workflow. A running one is joined, or for a new target, replaced."""

@@ -10,11 +10,18 @@ from pydantic import Field
 from api.context import ApiContext
 from iarnet.errors import IarnetError, NotFound
 from iarnet.models.base import Value
+from iarnet.models.names import NAMED_VOLUME_KEY, NAMED_VOLUME_TYPE
+from iarnet.models.own_volume import OwnVolumeLocation
+from iarnet.models.task import ACTIVE_STATES
+from iarnet.models.task_volumes import is_copy_key
 from iarnet.models.volume import parse_image_volume_key
+from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.planning.data_location import is_volume_of
 from iarnet.store.base import Store
+from iarnet.tasks.own_volume import find_own_volume, list_kept_volumes
 
 VolumeState = Literal["in-use", "idle", "orphaned"]
+VolumeKind = Literal["application", "named", "task", "claim", "cache"]
 
 _LIST_TIMEOUT_S = 10.0
 # An engine reads the size of every file, which can take minutes.
@@ -30,6 +37,10 @@ class VolumeView(Value):
     """
 
     name: str = Field(examples=["shop/db/data"], description="`APP/COMPONENT/VOLUME`.")
+    kind: VolumeKind = "application"
+    short_name: str = Field(default="", description="The name of a named volume, or the ID of the task or claim.")
+    copy_of: str = Field(default="", description="The named volume of which a `cache` is a copy.")
+    project: str = Field(default="", description="Set for the kinds `task`, `claim` and `cache`.")
     app: str = Field(examples=["shop"])
     component: str = Field(examples=["db"])
     provider_id: str = Field(examples=["local-docker"])
@@ -42,10 +53,17 @@ async def list_volume_views(context: ApiContext, app: str = "", *, measure: bool
     store, sizes = context.store, await read_volume_sizes(context, measure=measure)
     views: list[VolumeView] = []
     for name in sorted({name for name, _, _ in sizes if app in ("", name)}):
-        states = await _classify_volumes(store, name, [(key, id) for each, key, id in sizes if each == name])
+        volumes = sorted((key, id) for each, key, id in sizes if each == name)
+        if is_task_app(name):
+            views += [await _describe_own_volume(store, key, id, sizes[name, key, id]) for key, id in volumes]
+            continue
+        states = await _classify_volumes(store, name, volumes)
+        is_named = bool((resource := await store.resources.find(name)) and resource.type == NAMED_VOLUME_TYPE)
         views += [
             VolumeView(
                 name=f"{name}/{key}",
+                kind="named" if is_named and key == NAMED_VOLUME_KEY else "application",
+                short_name=name if is_named and key == NAMED_VOLUME_KEY else "",
                 app=name,
                 component=key.partition("/")[0],
                 provider_id=id,
@@ -90,6 +108,42 @@ async def _read_provider(
         with suppress(IarnetError, TimeoutError):
             sizes = await asyncio.wait_for(provider.measure_volumes(context.owner), _MEASURE_TIMEOUT_S)
     return {(each.app, each.name, provider_id): sizes.get(each.id) for each in volumes}
+
+
+async def _describe_own_volume(store: Store, key: str, provider_id: str, size: int | None) -> VolumeView:
+    """Describe a volume of a task or claim. Only the one that has its files gets the short name."""
+    task_id = key.partition("/")[0]
+    view = VolumeView(
+        name=f"{TASK_APP}/{key}",
+        app=TASK_APP,
+        component=task_id,
+        provider_id=provider_id,
+        state="orphaned",
+        size_bytes=size,
+    )
+    if is_copy_key(key):
+        return await _describe_copy(store, view, key)
+    try:
+        task = await store.tasks.get(task_id)
+    except NotFound:
+        return view.model_copy(update={"kind": "task"})
+    view = view.model_copy(update={"kind": "claim" if task.claim else "task", "project": task.project})
+    location = OwnVolumeLocation(provider_id=provider_id, key=key)
+    if location != find_own_volume(task):
+        return view.model_copy(update={"state": "idle"}) if location in list_kept_volumes(task) else view
+    return view.model_copy(update={"short_name": task.id, "state": "in-use" if task.state == "running" else "idle"})
+
+
+async def _describe_copy(store: Store, view: VolumeView, key: str) -> VolumeView:
+    copy = next((each for each in await store.volumes.list_copies() if each.key == key), None)
+    resource = await store.resources.find(copy.volume) if copy else None
+    if not (copy and resource and resource.created_at == copy.volume_created_at):
+        return view.model_copy(update={"kind": "cache"})
+    is_used = any(
+        key in task.attempts[-1].volume_copies.values() for task in await store.tasks.list_tasks(ACTIVE_STATES)
+    )
+    owner = {"kind": "cache", "copy_of": resource.name, "project": resource.project}
+    return view.model_copy(update=owner | {"state": "in-use" if is_used else "idle"})
 
 
 async def _classify_volumes(

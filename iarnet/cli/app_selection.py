@@ -78,6 +78,11 @@ def add_app_selection(command: Callable[..., None]) -> Callable[..., None]:
     return run
 
 
+def infer_app(ctx: typer.Context, words: list[str]) -> str:
+    """Return the application of this directory, for a command with the arguments `words` that has its own `-a`."""
+    return _infer_app(ctx, words, is_required=True) or ""
+
+
 def require_known_app(session: CliSession, app: str | None) -> None:
     """Raise `NotFound` if `app` is set and names neither an application nor a resource.
 

@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote, urlencode, urlsplit
 
 import httpx
 
@@ -73,18 +73,18 @@ class ApiClient(Routes):
             file.writelines(response.iter_bytes())
 
     @contextmanager
-    def open_websocket(self, *path: str, body: Any) -> Iterator["ClientConnection"]:
-        """Open a WebSocket and send `body` as the first message.
+    def open_websocket(self, *path: str, body: Any = None, **query: str) -> Iterator["ClientConnection"]:
+        """Open a WebSocket and send `body`, if any, as the first message.
 
         An HTTP request goes first, because a WebSocket handshake that fails authentication carries no error details.
         """
         from websockets.exceptions import InvalidStatus
         from websockets.sync.client import connect
 
-        self._call("GET", path[:2], {})
+        self._call("GET", ("node",) if path[0] == "volumes" else path[:2], {})
         try:
             connection = connect(
-                self.address.replace("http", "ws", 1) + _api_path(path),
+                self.address.replace("http", "ws", 1) + _api_path(path) + (f"?{urlencode(query)}" if query else ""),
                 additional_headers=self._create_headers(self._get_token()),
                 ssl=_ssl_context(self.ca_file) if self.address.startswith("https") else None,
                 proxy=None if self.is_local else True,
@@ -96,7 +96,8 @@ class ApiClient(Routes):
             _raise_for_error(httpx.Response(refusal.status_code, content=bytes(refusal.body), request=request))
             raise
         with connection:
-            connection.send(json.dumps(body))
+            if body is not None:
+                connection.send(json.dumps(body))
             yield connection
 
     def _call_auth(self, method: str, path: tuple[str, ...], body: object) -> object:

@@ -367,10 +367,11 @@ def _load_volumes() -> Command:
     from iarnet.cli.commands import moves, volumes
 
     return Group(
-        "List, create, locate and delete volumes.",
+        "List, create, copy and delete volumes.",
         {
             "ls": volumes.list_volumes,
             "create": volumes.create_volumes,
+            "cp": volumes.copy_files,
             "rm": volumes.delete_volume,
             "confirm": volumes.confirm_volumes,
             "files": Group(

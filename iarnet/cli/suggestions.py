@@ -163,7 +163,7 @@ _EXAMPLES = {
     "apps port-forward": "iarnet apps port-forward -a shop db 5432",
     "domains create": "iarnet domains create -a shop shop.example.com web",
     "resources create": "iarnet resources create postgres main",
-    "volumes create": "iarnet volumes create -a shop web /data",
+    "volumes create": "iarnet volumes create corpus",
 }
 
 

@@ -5,3 +5,6 @@ DEFAULT_PROJECT = "default"
 
 HIGH_AVAILABILITY_KEY = "*.high_availability"
 """The override of the top-level key `high_availability` of `iarnet.yaml`."""
+
+NAMED_VOLUME_TYPE, NAMED_VOLUME_KEY = "files", "server/data"
+"""A named volume is a resource of this type, and its data is in the resource's volume with this key."""

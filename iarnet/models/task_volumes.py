@@ -10,9 +10,6 @@ from pydantic import AfterValidator, Field, StringConstraints, model_validator
 from iarnet.errors import Conflict
 from iarnet.models.base import AppName, StrictBoolean, Timestamp, Value
 
-NAMED_VOLUME_TYPE = "files"
-NAMED_VOLUME_KEY = "server/data"
-"""The key of a named volume within the application of its resource."""
 COPY_COMPONENT = "volume-copy"
 """The component in the key of a cached copy. The ID of a task has no hyphen, so it never matches."""
 MAX_TASK_VOLUMES = 16

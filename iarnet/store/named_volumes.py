@@ -5,10 +5,11 @@ from collections.abc import Iterable, Sequence
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.backup import Restore, VolumeLocation
 from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.names import NAMED_VOLUME_TYPE
 from iarnet.models.provider import ProviderState
 from iarnet.models.resource_type import RESOURCE_COMPONENT
 from iarnet.models.task import ACTIVE_STATES, Task
-from iarnet.models.task_volumes import NAMED_VOLUME_TYPE, TaskVolume, VolumeStatus, build_mounted_error
+from iarnet.models.task_volumes import TaskVolume, VolumeStatus, build_mounted_error
 from iarnet.planning.data_location import find_data_locations
 from iarnet.planning.unconfirmed_volumes import select_unconfirmed_volumes
 from iarnet.store.base import Store

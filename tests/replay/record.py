@@ -201,6 +201,7 @@ async def record(recorder: Recorder) -> None:
     await record_batches(recorder)
     await record_rollout(recorder)
     await record_backups(recorder)
+    await record_transfers(recorder)
     await record_jobs(recorder)
     await record_resources(recorder)
     await record_node_backups(recorder)
@@ -405,6 +406,22 @@ async def record_backups(recorder: Recorder) -> None:
     await recorder.save_run("BackupApp-failed", "change.cellar")
     shutil.rmtree(running.data / "backups")
     await run("RestoreBackup-failed", "RestoreBackup", "change.cellar", restore)
+
+
+async def record_transfers(recorder: Recorder) -> None:
+    """Close a transfer, leave one to its idle timeout, and start one for a volume that does not exist."""
+    await asyncio.to_thread(recorder.running.ok, "volumes", "create", "attic")
+    request = {"app": "attic", "key": "server/data", "provider_id": "local-docker"}
+    handle = await recorder.client.start_workflow(
+        "TransferFiles", request, id="transfer.attic.1", task_queue=SHARED_TASK_QUEUE
+    )
+    await handle.execute_update("wait_until_ready")
+    for signal in ("renew", "close"):
+        await handle.signal(signal)
+    await handle.result()
+    await recorder.save_run("TransferFiles-good", handle.id)
+    await recorder.run("TransferFiles-idle", "TransferFiles", "transfer.attic.2", request)
+    await recorder.run("TransferFiles-failed", "TransferFiles", "transfer.attic.3", request | {"key": "server/gone"})
 
 
 async def record_jobs(recorder: Recorder) -> None:

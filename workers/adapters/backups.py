@@ -29,7 +29,7 @@ def create_backup_schedule_controller(store: Store, client: Client, *, is_nightl
         known = {schedule.app for schedule in schedules}
         for resource in await store.resources.list_resources() if is_nightly else ():
             is_new = resource.kind == "template" and resource.name not in known and not resource.is_deleting
-            is_new &= resource.preview is None
+            is_new &= resource.preview is None and resource.settings.get("nightly_backup") is not False
             if is_new and any(each.volumes for each in await store.instances.list(app=resource.name)):
                 nightly = build_nightly_schedule(resource.name, resource.project)
                 schedules.append(await store.backup_policies.save_schedule(nightly, replace=False))

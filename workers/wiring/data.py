@@ -13,6 +13,7 @@ from activities.resources import ResourceActivities
 from activities.restores import RestoreActivities
 from activities.retention import BackupPurgeActivities
 from activities.startup.failure_logs import attach_failure_logs
+from activities.transfers import TransferActivities
 from iarnet.apps.recreation.recreator import AppRecreator
 from iarnet.data.backups.janitor import BackupJanitor
 from iarnet.data.backups.manifests import ManifestWriter
@@ -40,7 +41,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
     name, catalog = settings.node_name, node.resource_catalog
     helpers = VolumeHelpers(store, providers, node.builder, node.owner, settings.volumes.helper_image)
     mover = VolumeMover(store, providers, helpers, clock)
-    moves = MoveActivities(mover)
+    moves, transfers = MoveActivities(mover), TransferActivities(helpers)
 
     work_dir = settings.data_dir / "restic"
     targets = BackupTargets(
@@ -108,6 +109,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
         ],
         node_local=[
             *moves.node_local,
+            *(transfers.start_transfer_helper, transfers.remove_transfer_helper),
             *(backups.save_dump, snapshots.prepare_snapshot, snapshots.complete_snapshot),
             *(snapshots.upload_snapshot, snapshots.remove_snapshot),
             *(backups.check_backup_target, backups.save_backup_part),

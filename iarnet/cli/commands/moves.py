@@ -16,7 +16,7 @@ from iarnet.cli.arguments import (
 from iarnet.cli.progress import RunOutcome, follow_run, print_addresses_and_notes
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
-from iarnet.errors import Conflict, InvalidInput
+from iarnet.errors import Conflict, InvalidInput, NotFound
 
 _COLUMNS = ("id", "application", "components", "from", "to", "status", "copied", "spare copy")
 
@@ -29,8 +29,10 @@ def move_components(
     ctx: typer.Context,
     app: AppArgument,
     components: Annotated[
-        list[str], typer.Argument(metavar="COMPONENT...", help="The components to move.", show_default=False)
-    ],
+        list[str] | None,
+        typer.Argument(metavar="COMPONENT...", help="What to move. None for a named volume.", show_default=False),
+    ] = None,
+    *,
     to: Annotated[str, typer.Option(metavar="PROVIDER", help="The ID of the target provider.", show_default=False)],
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show what would move.")] = False,
     detach: DetachOption = False,
@@ -41,6 +43,12 @@ def move_components(
     until `iarnet volumes moves confirm`.
     """
     session = get_session(ctx)
+    if not components:
+        try:
+            session.client.get("resources", validate_app_name(app))
+        except NotFound:
+            ctx.fail(f"Name the components to move. {app} is neither a named volume nor a resource.")
+        components = ["server"]
     body = {"app": validate_app_name(app), "components": [*map(validate_component_name, components)], "to": to}
     if dry_run:
         plan = session.client.post("moves", "plan", body=body)

@@ -1,27 +1,36 @@
 """The `volumes` commands."""
 
+import os
+import re
+import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from iarnet.cli.app_selection import require_known_app
+from iarnet.cli.app_selection import infer_app, require_known_app
 from iarnet.cli.arguments import (
     AppArgument,
-    ComponentArgument,
     DetachOption,
     YesOption,
     confirm_action,
+    is_app_name,
     validate_app_name,
 )
 from iarnet.cli.commands.backups import format_time
 from iarnet.cli.commands.changes import report_outcome
+from iarnet.cli.commands.resources import validate_resource_name
+from iarnet.cli.progress import follow_run
 from iarnet.cli.rest import schemas
-from iarnet.cli.session import get_session
-from iarnet.errors import InvalidInput
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import InvalidInput, NotFound, PrerequisiteMissing
+from iarnet.models.names import NAMED_VOLUME_KEY, NAMED_VOLUME_TYPE
 
-_COLUMNS = ("name", "application", "component", "provider", "size", "state")
+_COLUMNS = ("name", "owner", "provider", "size", "state")
 _FILE_COLUMNS = ("id", "application", "component", "directories", "size", "storage", "expires")
+_VOLUME_PATH = re.compile(r"(?P<name>[^./:][^:]*):(?P<path>.*)", re.DOTALL)
+_LOCATION_HELP = "A local path, or NAME:[PATH] in a volume."
 
 _FilesArgument = Annotated[
     str, typer.Argument(metavar="ID", help="As `iarnet volumes files ls` shows it.", show_default=False)
@@ -47,7 +56,7 @@ def list_volumes(
 
 def delete_volume(
     ctx: typer.Context,
-    name: Annotated[str, typer.Argument(metavar="NAME", help="Such as shop/db/data.", show_default=False)],
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Such as corpus or shop/db/data.", show_default=False)],
     provider: Annotated[str, typer.Option(metavar="ID", help="The provider, if several have the volume.")] = "",
     yes: YesOption = False,
     force: Annotated[
@@ -59,17 +68,49 @@ def delete_volume(
 ) -> None:
     """Delete a volume and its data."""
     session = get_session(ctx)
-    parts = name.split("/")
-    if len(parts) != len(("app", "component", "volume")) or not all(part.strip(".") for part in parts):
-        raise InvalidInput(
-            f"{name!r} is not a volume name.",
-            where="NAME",
-            hint="Use APP/COMPONENT/VOLUME, as `iarnet volumes ls` shows it.",
-        )
+    route = _find_volume_route(session, name)
+    if route[0] == "tasks":
+        hint = f"Remove both with `iarnet tasks rm {name}` or `iarnet claims rm {name}`."
+        raise InvalidInput(f"The volume belongs to the task or claim {name}.", where="NAME", hint=hint)
+    _, app, component, volume = route
+    if app == name and (provider or force):
+        hint = f"To delete only one copy of it, name it {app}/{component}/{volume}."
+        raise InvalidInput("--provider and --force do not apply to a named volume.", where="NAME", hint=hint)
     confirm_action(session, f"Delete volume {name} and its data?", yes=yes)
-    app, component, volume = parts
-    session.client.delete("volumes", app, component, volume, provider=provider or None, force=force)
+    if app != name:
+        session.client.delete("volumes", app, component, volume, provider=provider or None, force=force)
+    elif run := session.client.delete("resources", name, keep_data=False)["run"]:
+        follow_run(session, run)
     session.output.print_result({"name": name, "removed": True}, f"Deleted volume {name}.")
+
+
+def copy_files(
+    ctx: typer.Context,
+    source: Annotated[str, typer.Argument(metavar="SOURCE", help=_LOCATION_HELP, show_default=False)],
+    destination: Annotated[str, typer.Argument(metavar="DESTINATION", help=_LOCATION_HELP, show_default=False)],
+) -> None:
+    """Copy files to or from a volume.
+
+    NAME is a named volume, APP/COMPONENT/VOLUME, or the ID of a task or claim. If DESTINATION is a directory, SOURCE
+    is copied into it, and otherwise to it. End SOURCE with /. to copy only its contents. Repeat it to resume.
+    """
+    if sys.platform == "win32":
+        raise PrerequisiteMissing("Copying needs Linux or macOS.", where="volumes cp", hint="Use WSL or the console.")
+    from iarnet.cli.volume_copy import VolumeCopy
+
+    session = get_session(ctx)
+    upload, download = _VOLUME_PATH.fullmatch(destination), _VOLUME_PATH.fullmatch(source)
+    if (
+        (upload and download)
+        or not (remote := upload or download)
+        or not (local := source if upload else destination)
+    ):
+        hint = "For example, `iarnet volumes cp ./data corpus:`. Start a local path that has a colon with ./"
+        raise InvalidInput("One side must be NAME:[PATH], and the other a local path.", where="SOURCE", hint=hint)
+    local, route = os.path.join(session.cwd, local), _find_volume_route(session, remote["name"])
+    if upload and not os.path.exists(local):
+        raise NotFound(f"{source} does not exist.", where=local, hint="Check the path.")
+    VolumeCopy(session, route, remote["name"], remote["path"], local, is_upload=bool(upload)).run()
 
 
 def confirm_volumes(
@@ -92,20 +133,40 @@ def confirm_volumes(
 
 def create_volumes(
     ctx: typer.Context,
-    app: AppArgument,
-    component: ComponentArgument,
-    directories: Annotated[
-        list[str], typer.Argument(metavar="DIRECTORY...", help="Such as /app/uploads.", show_default=False)
+    name: Annotated[
+        str,
+        typer.Argument(metavar="NAME", help="The volume, or with directories, their component.", show_default=False),
     ],
+    directories: Annotated[
+        list[str] | None, typer.Argument(metavar="DIRECTORY...", help="Such as /app/uploads.", show_default=False)
+    ] = None,
+    *,
+    app: Annotated[
+        str | None,
+        typer.Option("--app", "-a", metavar="APP", help="The component's. Defaults to that of this directory."),
+    ] = None,
+    provider: Annotated[
+        str | None, typer.Option(metavar="ID", help="Create the named volume on this provider.")
+    ] = None,
     detach: DetachOption = False,
 ) -> None:
-    """Turn directories into volumes, with their files.
+    """Create a named volume, or turn directories into volumes.
 
-    The component restarts. The volumes get the files of its instances, its saved files and those of its image.
+    With directories, the component restarts. The volumes get the files of its instances, its saved files and those of
+    its image.
     """
-    session, body = get_session(ctx), {"component": component, "directories": directories}
-    run = session.client.post("volumes", validate_app_name(app), body=body)
-    report_outcome(session, app, "volume creation", run, detach=detach)
+    session = get_session(ctx)
+    if not directories:
+        if app is not None:
+            ctx.fail("Name the directories that become volumes, or leave out -a to create a named volume.")
+        return _create_named_volume(session, name, provider, detach=detach)
+    if provider is not None:
+        ctx.fail("--provider applies only to a named volume, which takes no directories.")
+    if app == "":
+        ctx.fail("The name of the application is empty.")
+    app = validate_app_name(app or infer_app(ctx, [name, *directories]))
+    run = session.client.post("volumes", app, body={"component": name, "directories": directories})
+    return report_outcome(session, app, "volume creation", run, detach=detach)
 
 
 def list_saved_files(
@@ -151,6 +212,35 @@ def delete_saved_files(ctx: typer.Context, app: AppArgument, id: _FilesArgument,
     session.output.print_result({"id": id, "removed": True}, f"Deleted the saved files {id}.")
 
 
+def _create_named_volume(session: CliSession, name: str, provider: str | None, *, detach: bool) -> None:
+    body = {"id": validate_resource_name(name), "type": NAMED_VOLUME_TYPE, "placement": {"provider": provider}}
+    accepted = session.client.post("resources", body=body | {"config": {"nightly_backup": False}})
+    if detach or not accepted["run"]:
+        return session.output.print_result(accepted, f"Follow {name} with `iarnet resources show {name}`.")
+    follow_run(session, accepted["run"])
+    created = session.client.get("resources", name)
+    session.output.print_result(created, f"Created volume {name} on {created['provider_id']}.")
+    return session.output.print_note(f"It is not backed up until you run `iarnet backups schedules set {name}`.")
+
+
+def _find_volume_route(session: CliSession, name: str) -> tuple[str, ...]:
+    """Return the API path of a named volume, an application's volume, or the volume of a task or claim."""
+    parts = name.split("/")
+    if len(parts) == len(("app", "component", "volume")) and all(part.strip(".") for part in parts):
+        return ("volumes", *parts)
+    if not is_app_name(name):
+        hint = "Use a name that `iarnet volumes ls` shows."
+        raise InvalidInput(f"{name!r} is not a volume name.", where="NAME", hint=hint)
+    with suppress(NotFound):
+        if session.client.get("resources", name)["type"] == NAMED_VOLUME_TYPE:
+            return ("volumes", name, *NAMED_VOLUME_KEY.split("/"))
+    with suppress(NotFound, InvalidInput):
+        session.client.get("tasks", name)
+        return ("tasks", name, "volume")
+    hint = "List volumes with `iarnet volumes ls`, or create one with `iarnet volumes create`."
+    raise NotFound(f"Volume {name!r} not found.", where=name, hint=hint)
+
+
 def _format_saved_files(saved: schemas.SavedFiles) -> tuple[str, ...]:
     from iarnet.models.quantity import format_size
 
@@ -164,4 +254,10 @@ def _row(volume: schemas.VolumeView) -> tuple[str, ...]:
     from iarnet.models.quantity import format_size
 
     size = "unknown" if volume["size_bytes"] is None else format_size(volume["size_bytes"])
-    return (volume["name"], volume["app"], volume["component"], volume["provider_id"], size, volume["state"])
+    owners = {
+        "application": volume["app"],
+        "named": "named volume",
+        "cache": f"cache of {volume['copy_of'] or 'a deleted volume'}",
+    }
+    owner = owners.get(volume["kind"], f"{volume['kind']} {volume['component']}")
+    return (volume["short_name"] or volume["name"], owner, volume["provider_id"], size, volume["state"])

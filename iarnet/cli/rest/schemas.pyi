@@ -3415,6 +3415,12 @@ class StoredStream(TypedDict):
 
 
 @final
+class StoredVolumeFile(TypedDict):
+    size_bytes: int
+    sha256: str
+
+
+@final
 class StrandedWork(TypedDict):
     app: str
     instances: list[str]
@@ -3897,6 +3903,19 @@ class VolumeCreation(TypedDict):
 
 
 @final
+class VolumeFile(TypedDict):
+    name: str
+    type: Literal['directory', 'file', 'symlink', 'special']
+    size_bytes: int
+
+
+@final
+class VolumeFileList(TypedDict):
+    files: list[VolumeFile]
+    count: int
+
+
+@final
 class VolumeLocation(TypedDict):
     provider_id: str
     key: str
@@ -3914,6 +3933,10 @@ class VolumeRecord(TypedDict):
 @final
 class VolumeView(TypedDict):
     name: str
+    kind: NotRequired[Literal['application', 'named', 'task', 'claim', 'cache']]
+    short_name: NotRequired[str]
+    copy_of: NotRequired[str]
+    project: NotRequired[str]
     app: str
     component: str
     provider_id: str

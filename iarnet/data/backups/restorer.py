@@ -115,6 +115,7 @@ class Restorer:
         restore = await self.store.backups.update_restore(restore.id, lambda r: r.model_copy(update={"epoch": epoch}))
         incomplete, volumes = await list_incomplete(self.store, app), []
         for volume in staged:
+            await self.helpers.end_transfers(app, volume.provider_id, {volume.key})
             exists = volume.key in await self.helpers.list_volume_keys(app, volume.provider_id)
             state = "missing" if not exists else "incomplete" if volume.location in incomplete else "present"
             volumes.append(volume.model_copy(update={"earlier_data": state}))

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 from pydantic import BaseModel, ValidationError
 
 from iarnet.data.volumes.agent import DATA, END, FRAME_HEADER, MAX_FRAME_BYTES, RESULT
-from iarnet.errors import IarnetError, InsufficientCapacity, ProviderError, ProviderRefused
+from iarnet.errors import IarnetError, InsufficientCapacity, InvalidInput, NotFound, ProviderError, ProviderRefused
 from iarnet.providers.base import Exec, ExecSession
 
 Model = TypeVar("Model", bound=BaseModel)
@@ -115,6 +115,9 @@ class AgentCall:
         if kind == "space":
             hint = "Free up disk space there, or use another provider."
             return InsufficientCapacity(f"A volume on {where} has no space left.", where=where, hint=hint)
+        if kind in ("missing", "invalid"):
+            error = NotFound if kind == "missing" else InvalidInput
+            return error(f"In the volume, {message}.", where="path", hint="Check the path.")
         if kind == "refused":
             hint = "Remove the cause, then try again."
             return ProviderRefused(f"The volume data on {where} cannot be copied: {message}", where=where, hint=hint)

@@ -21,11 +21,12 @@ from iarnet.errors import (
     VolumeFull,
 )
 from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.names import NAMED_VOLUME_KEY
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import MIB
 from iarnet.models.task import ACTIVE_STATES, Task, TaskLogLine
-from iarnet.models.task_volumes import COPY_COMPONENT, NAMED_VOLUME_KEY, VolumeCopy, VolumeStatus
+from iarnet.models.task_volumes import COPY_COMPONENT, VolumeCopy, VolumeStatus
 from iarnet.models.volume_helper import CopyResult, HelperVolume, VolumeHelper, VolumeScan
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.providers.base import AdmissionControl, Provider

@@ -7,13 +7,15 @@ Example:
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from contextlib import asynccontextmanager
 from functools import cache
-from pathlib import Path
+from types import ModuleType
 
 import structlog
 
+from iarnet.data.volumes import agent
 from iarnet.data.volumes.mounts import AGENT_PATH, MountedVolumes
 from iarnet.errors import IarnetError, ImageUnavailable, NotFound, ProviderError, StaleEpoch
 from iarnet.models.component import Volume
@@ -21,12 +23,13 @@ from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.volume_helper import HELPER_COMPONENT, HELPER_IMAGE, VolumeHelper
+from iarnet.models.volume_transfer import TRANSFER_PURPOSE
 from iarnet.models.workload import TASK_EPOCH, is_task_app
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.unconfirmed_volumes import build_unconfirmed_volume_error, select_unconfirmed_volumes
 from iarnet.providers.base import AdmissionControl, ImageSource, Provider, Providers
 from iarnet.providers.capabilities import get_image_store, require_exec, select_image_source
-from iarnet.runtime import fault_injection
+from iarnet.runtime import fault_injection, transfer_agent
 from iarnet.store.base import Store
 
 IsRunOpen = Callable[[str, str | None], Awaitable[bool]]
@@ -69,7 +72,7 @@ class VolumeHelpers:
         Without one, the provider selects the owner of the existing volumes.
 
         Raises:
-            NotFound: A volume that is only to be read does not exist.
+            NotFound: A volume that is only to be read, or is that of a transfer, does not exist.
             VolumeUnavailable: The node was restored, and a volume may have moved since its backup.
             ImageUnavailable: The provider cannot get the helper's image.
             IarnetError: As `Provider.deploy`.
@@ -79,7 +82,7 @@ class VolumeHelpers:
                 raise build_unconfirmed_volume_error(record)
         provider = self._providers.get(helper.provider_id)
         mounted = self.attach(helper)
-        if not helper.writable:
+        if not helper.writable or helper.purpose == TRANSFER_PURPOSE:
             await self._require_volumes(provider, helper)
         try:
             await self._deploy(provider, helper, writer)
@@ -117,6 +120,13 @@ class VolumeHelpers:
         if not is_changing:
             await self.release_provider(helper.app, helper.provider_id, epoch)
         await self._store.volume_helpers.delete(helper.name)
+
+    async def end_transfers(self, app: str, provider_id: str, keys: Collection[str]) -> None:
+        """Remove the helpers through which clients copy files to or from volumes. They resume later."""
+        for helper in await self._store.volume_helpers.list_helpers():
+            is_transfer = (helper.purpose, helper.app, helper.provider_id) == (TRANSFER_PURPOSE, app, provider_id)
+            if is_transfer and helper.volumes[0].key in keys:
+                await self.remove(helper)
 
     async def release_provider(self, app: str, provider_id: str, epoch: int) -> None:
         """Remove the network, namespace or lease that only helpers needed on a provider."""
@@ -209,6 +219,7 @@ def build_helper_spec(
     """Return the spec of a helper: root with only the capabilities for files, and if possible no network."""
     options = provider.info.capabilities.container_options
     writable = {volume.key for volume in helper.volumes if helper.writable or volume.is_scratch}
+    program = transfer_agent if helper.purpose == TRANSFER_PURPOSE else agent
     return InstanceSpec(
         name=helper.name,
         app=helper.app,
@@ -228,7 +239,7 @@ def build_helper_spec(
         resources=_RESOURCES.model_copy(update={"storage_bytes": helper.storage_bytes}),
         user="0:0",
         capabilities=_CAPABILITIES,
-        files=(ContainerFile(name="agent", path=AGENT_PATH, value=_read_agent()),),
+        files=(ContainerFile(name="agent", path=AGENT_PATH, value=_read_source(program)),),
         container=ContainerOptions(
             network="none" if options is None or "network" in options else "app", stop_grace_period_s=2
         ),
@@ -236,5 +247,5 @@ def build_helper_spec(
 
 
 @cache
-def _read_agent() -> str:
-    return Path(__file__).with_name("agent.py").read_text()
+def _read_source(module: ModuleType) -> str:
+    return inspect.getsource(module)

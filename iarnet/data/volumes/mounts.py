@@ -4,10 +4,11 @@ Names, content, holes, links, owners, modes, modification times, POSIX ACLs and 
 Sockets are left out. A helper that is not root owns all that it writes. Every function raises like `AgentCall.run`.
 """
 
+import json
 import posixpath
 import zlib
 from collections.abc import AsyncGenerator, AsyncIterable, Callable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 
 from iarnet.data.volumes.agent import encode_message
@@ -22,12 +23,14 @@ from iarnet.models.volume_helper import (
     VolumeScan,
     VolumeSpace,
 )
-from iarnet.providers.base import Exec
+from iarnet.models.volume_transfer import StoredVolumeFile, VolumeFileList
+from iarnet.providers.base import Exec, ExecSession
 
 AGENT_PATH = "/opt/iarnet-agent.py"
 AGENT_COMMAND = ("python3", "-I", "-X", "utf8", AGENT_PATH)
 
 _STATE_DIRECTORY = "/var/tmp"
+_MAX_LISTING_BYTES = 2 << 20
 
 
 @dataclass(frozen=True)
@@ -112,11 +115,42 @@ class MountedVolumes:
         await (call := self.prepare_call("seal" if seal else "checksum")).run()
         return call.parse_result(VolumeChecksum)
 
+    async def list_files(self, path: str) -> VolumeFileList:
+        """Return the entries of a directory. This and the next three methods need the helper of a transfer."""
+        call, listing = self._prepare_transfer_call("list", path), bytearray()
+        async with aclosing(call.stream()) as chunks:
+            async for chunk in chunks:
+                if len(listing := listing + chunk) > _MAX_LISTING_BYTES:
+                    break
+        with suppress(ValueError, RecursionError):
+            call.result["files"] = json.loads(listing)
+        return call.parse_result(VolumeFileList)
+
+    def read_file(self, path: str) -> AsyncGenerator[bytes, None]:
+        """Stream a file. It is complete only if the stream ends without an error."""
+        return self._prepare_transfer_call("read", path).stream()
+
+    async def write_file(self, path: str, chunks: AsyncIterable[bytes]) -> StoredVolumeFile:
+        """Store a file. An existing one is replaced only once the new one is complete."""
+        await (call := self._prepare_transfer_call("write", path)).run(chunks)
+        return call.parse_result(StoredVolumeFile)
+
+    async def start_copy(self, command: str, path: str) -> ExecSession:
+        """Start `send` or `receive` of `transfer_agent`, whose other end is a client."""
+        return await self.runner.execute(self.helper.name, self._build_transfer_command(command, path), stdin=True)
+
     def prepare_call(self, command: str) -> AgentCall:
         """Return a command of the agent for these volumes, not yet started."""
         roots = (self.helper.mount_paths[key] for key in self.keys)
         argv = (*AGENT_COMMAND, command, _STATE_DIRECTORY, *roots)
         return AgentCall(self.runner, self.helper.name, argv, self.helper.provider_id)
+
+    def _prepare_transfer_call(self, command: str, path: str) -> AgentCall:
+        argv = self._build_transfer_command(command, path)
+        return AgentCall(self.runner, self.helper.name, argv, self.helper.provider_id)
+
+    def _build_transfer_command(self, command: str, path: str) -> tuple[str, ...]:
+        return (*AGENT_COMMAND, command, self.helper.mount_paths[self.keys[0]], path or "/")
 
 
 async def index_target(source: MountedVolumes, target: MountedVolumes) -> None:

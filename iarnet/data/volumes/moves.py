@@ -309,6 +309,7 @@ class VolumeMover:
 
     async def _start_helpers(self, move: Move) -> list[tuple[MountedVolumes, MountedVolumes]]:
         _require_not_switched(move)
+        await self._helpers.end_transfers(move.app, move.plan.source, move.keys)
         start = self._helpers.start
         return [
             (await start(source), await start(target, await self._find_writer(move, target)))

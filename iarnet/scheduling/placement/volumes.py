@@ -2,10 +2,11 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from iarnet.models.names import NAMED_VOLUME_KEY
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.scheduler import PlacementContext
-from iarnet.models.task_volumes import NAMED_VOLUME_KEY, TaskVolume, VolumeStatus, find_host_directory
+from iarnet.models.task_volumes import TaskVolume, VolumeStatus, find_host_directory
 
 
 def filter_by_volumes(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:

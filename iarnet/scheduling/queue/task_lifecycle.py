@@ -8,6 +8,7 @@ from iarnet.models.component import TASK_CAPABILITIES, EnvVar, SharedMount, Volu
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
+from iarnet.models.names import NAMED_VOLUME_KEY
 from iarnet.models.own_volume import (
     CHECKPOINT_DIR,
     CHECKPOINT_DIR_VARIABLE,
@@ -29,7 +30,7 @@ from iarnet.models.task import (
     TaskOutputs,
     TaskSpec,
 )
-from iarnet.models.task_volumes import NAMED_VOLUME_KEY, HostMount
+from iarnet.models.task_volumes import HostMount
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, name_task_image_app
 from iarnet.secrets.base import qualify_secret_name
 

@@ -103,9 +103,9 @@ def test_lists_volumes_and_deletes_only_unneeded_ones(
     source.replace("iarnet.yaml", old[1], "").commit()
     running.ok("deploy", app)
     rows = [line.split() for line in running.ok("volumes", "ls", app).out.splitlines()[1:]]
-    assert [(*row[:4], row[5]) for row in rows] == [
-        (f"{app}/db/data", app, "db", "local-docker", "in-use"),
-        (f"{app}/old/data", app, "old", "local-docker", "orphaned"),
+    assert [(*row[:3], row[4]) for row in rows] == [
+        (f"{app}/db/data", app, "local-docker", "in-use"),
+        (f"{app}/old/data", app, "local-docker", "orphaned"),
     ]
     assert refuse(f"{app}/db/data", "--force") == "Conflict"
     assert refuse(f"{app}/db/other") == refuse(f"{app}/old/data", "--provider", "other") == "NotFound"

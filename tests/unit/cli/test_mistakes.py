@@ -47,7 +47,7 @@ REFUSED = {
     "apps -o json": "--json",
     "scale shop --replicas 3": "iarnet scale COMPONENT=N",
     "config set A=1": "iarnet env set",
-    "volumes create": "iarnet volumes create -a shop web /data",
+    "volumes create": "iarnet volumes create corpus",
     "deploy -i nginx": "--image IMAGE",
     "secrets set API_KEY=abc123": "iarnet env set --sensitive",
     "env secrets set API_KEY=abc123": "iarnet env set --sensitive",

@@ -3592,6 +3592,94 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/volumes/{app}/{component}/{volume}/files": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the files in a volume
+         * @description Return the entries of a directory, by default the volume's root.
+         */
+        get: operations["listVolumeFiles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/volumes/{app}/{component}/{volume}/content": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Download a file from a volume
+         * @description Return a file as an attachment. The response is cut off if the file changes meanwhile.
+         */
+        get: operations["downloadVolumeFile"];
+        /**
+         * Upload a file to a volume
+         * @description Store the body as a file, and create its directories. An existing file is replaced only at the end.
+         */
+        put: operations["uploadVolumeFile"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}/volume/files": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the files in a task's or claim's volume
+         * @description Return the entries of a directory, by default the volume's root. That of another user also needs `app.exec`.
+         */
+        get: operations["listTaskVolumeFiles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}/volume/content": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Download a file from a task's or claim's volume
+         * @description Return a file as an attachment. The response is cut off if the file changes meanwhile.
+         */
+        get: operations["downloadTaskVolumeFile"];
+        /**
+         * Upload a file to a task's or claim's volume
+         * @description Store the body as a file, and create its directories. An existing file is replaced only at the end.
+         */
+        put: operations["uploadTaskVolumeFile"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/resources": {
         parameters: {
             query?: never;
@@ -22005,6 +22093,19 @@ export interface components {
             sha256: string;
         };
         /**
+         * StoredVolumeFile
+         * @description A file as the volume has received it.
+         */
+        StoredVolumeFile: {
+            /** Size Bytes */
+            size_bytes: number;
+            /**
+             * Sha256
+             * @example 0000000000000000000000000000000000000000000000000000000000000000
+             */
+            sha256: string;
+        };
+        /**
          * StrandedWork
          * @description The instances and volumes of one application on one provider, and how to move them first.
          */
@@ -23756,6 +23857,34 @@ export interface components {
             directories: string[];
         };
         /**
+         * VolumeFile
+         * @description An entry of a directory in a volume. Only a file has a size.
+         */
+        VolumeFile: {
+            /**
+             * Name
+             * @example train.csv
+             */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "directory" | "file" | "symlink" | "special";
+            /** Size Bytes */
+            size_bytes: number;
+        };
+        /**
+         * VolumeFileList
+         * @description The first 1,000 entries of a directory by name, and the number of all.
+         */
+        VolumeFileList: {
+            /** Files */
+            files: components["schemas"]["VolumeFile"][];
+            /** Count */
+            count: number;
+        };
+        /**
          * VolumeList
          * @description List of volumes.
          */
@@ -23812,6 +23941,30 @@ export interface components {
              * @example shop/db/data
              */
             name: string;
+            /**
+             * Kind
+             * @default application
+             * @enum {string}
+             */
+            kind: "application" | "named" | "task" | "claim" | "cache";
+            /**
+             * Short Name
+             * @description The name of a named volume, or the ID of the task or claim.
+             * @default
+             */
+            short_name: string;
+            /**
+             * Copy Of
+             * @description The named volume of which a `cache` is a copy.
+             * @default
+             */
+            copy_of: string;
+            /**
+             * Project
+             * @description Set for the kinds `task`, `claim` and `cache`.
+             * @default
+             */
+            project: string;
             /**
              * App
              * @example shop
@@ -31240,6 +31393,176 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    listVolumeFiles: {
+        parameters: {
+            query?: {
+                /** @description Its path in the volume. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+                volume: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VolumeFileList"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    downloadVolumeFile: {
+        parameters: {
+            query?: {
+                /** @description Its path in the volume. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+                volume: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The file. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    uploadVolumeFile: {
+        parameters: {
+            query?: {
+                /** @description Its path in the volume. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+                volume: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredVolumeFile"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    listTaskVolumeFiles: {
+        parameters: {
+            query?: {
+                /** @description Its path in the volume. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VolumeFileList"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    downloadTaskVolumeFile: {
+        parameters: {
+            query?: {
+                /** @description Its path in the volume. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The file. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    uploadTaskVolumeFile: {
+        parameters: {
+            query?: {
+                /** @description Its path in the volume. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredVolumeFile"];
+                };
             };
             default: components["responses"]["Problem"];
         };

@@ -5,6 +5,11 @@ settings:
     default: "0.01"
   memory:
     default: 32Mi
+  nightly_backup:
+    type: boolean
+    description: Start with the nightly backup schedule. `iarnet volumes create` turns it off.
+    default: true
+    immutable: true
 component:
   # The container only owns the volume. Bound components run as any user, so all users may write to it.
   image: busybox:stable

@@ -1,5 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
-import { Trash2 } from "lucide-react";
+import { FolderOpen, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
 import { Can } from "@/access";
@@ -21,12 +21,13 @@ import {
 import { formatBytes } from "@/lib/format";
 import { useT } from "./locales";
 import { refreshApp } from "./queries";
+import { VolumeFilesDialog } from "./VolumeFilesDialog";
 
 type Volume = Schemas["VolumeView"];
 
 const STATE_TONES = { "in-use": "success", idle: "neutral", orphaned: "warning" } as const;
 
-/** List all volumes, or those of `app`, and delete those that are not in use. */
+/** List all volumes, or those of `app`, open their files, and delete those that are not in use. */
 export function VolumesCard({ app }: { app?: string }) {
   const t = useT();
   const query = useQuery({
@@ -34,6 +35,7 @@ export function VolumesCard({ app }: { app?: string }) {
     queryFn: () => unwrap(api.GET("/api/v1/volumes", { params: { query: { app } } })),
   });
   const [deleting, setDeleting] = useState<Volume>();
+  const [browsing, setBrowsing] = useState<Volume>();
   return (
     <Card>
       {app && <CardHeader title={t("volumes.title")} description={t("volumes.description")} />}
@@ -68,30 +70,47 @@ export function VolumesCard({ app }: { app?: string }) {
                 {volumes.map((volume) => (
                   <tr key={`${volume.provider_id}/${volume.name}`}>
                     <Td className="font-mono text-xs font-medium">
-                      {app || volume.state === "orphaned" ? (
-                        volume.name
+                      {app || volume.state === "orphaned" || volume.kind !== "application" ? (
+                        volume.short_name || volume.name
                       ) : (
                         <Link to={`/apps/${volume.app}/data`} className="link">
                           {volume.name}
                         </Link>
                       )}
                     </Td>
-                    <Td>{volume.component}</Td>
+                    <Td>
+                      {volume.kind === "application"
+                        ? volume.component
+                        : t(`volumes.kind.${volume.kind}`, { name: volume.copy_of || "—" })}
+                    </Td>
                     <Td>{volume.provider_id}</Td>
                     <Td>{volume.size_bytes === null ? "—" : formatBytes(volume.size_bytes)}</Td>
                     <Td>
                       <Badge tone={STATE_TONES[volume.state]}>{t(`volumes.state.${volume.state}`)}</Badge>
                     </Td>
                     <Td data-actions className="text-right">
-                      <Can action="volume.delete">
-                        <IconButton
-                          size="sm"
-                          label={t("volumes.deleteOf", { name: volume.name })}
-                          onClick={() => setDeleting(volume)}
-                        >
-                          <Trash2 />
-                        </IconButton>
-                      </Can>
+                      {(volume.kind === "application" || volume.short_name) && (
+                        <Can action={volume.project ? "task.exec" : "app.exec"}>
+                          <IconButton
+                            size="sm"
+                            label={t("volumes.filesOf", { name: volume.short_name || volume.name })}
+                            onClick={() => setBrowsing(volume)}
+                          >
+                            <FolderOpen />
+                          </IconButton>
+                        </Can>
+                      )}
+                      {(!volume.project || volume.state === "orphaned") && (
+                        <Can action="volume.delete">
+                          <IconButton
+                            size="sm"
+                            label={t("volumes.deleteOf", { name: volume.short_name || volume.name })}
+                            onClick={() => setDeleting(volume)}
+                          >
+                            <Trash2 />
+                          </IconButton>
+                        </Can>
+                      )}
                     </Td>
                   </tr>
                 ))}
@@ -101,19 +120,25 @@ export function VolumesCard({ app }: { app?: string }) {
         }
       </QueryState>
       {deleting && <DeleteVolumeDialog volume={deleting} onClose={() => setDeleting(undefined)} />}
+      {browsing && <VolumeFilesDialog volume={browsing} onClose={() => setBrowsing(undefined)} />}
     </Card>
   );
 }
 
 function DeleteVolumeDialog({ volume, onClose }: { volume: Volume; onClose: () => void }) {
   const t = useT();
-  const { app, name, state, provider_id: provider } = volume;
+  const { app, state, provider_id: provider } = volume;
+  // The resource's own container always mounts a named volume. An idle one is the copy that a move has left.
+  const isResource = volume.kind === "named" && state === "in-use";
+  const name = isResource ? app : volume.name;
   const force = state === "idle";
-  const inUse = state === "in-use";
+  const inUse = state === "in-use" && !isResource;
   async function remove() {
     const [, component = "", key = ""] = name.split("/");
     const params = { path: { app, component, volume: key }, query: { provider, force } };
-    await api.DELETE("/api/v1/volumes/{app}/{component}/{volume}", { params });
+    const resource = { path: { resource: app }, query: { keep_data: false } };
+    if (isResource) await api.DELETE("/api/v1/resources/{resource}", { params: resource });
+    else await api.DELETE("/api/v1/volumes/{app}/{component}/{volume}", { params });
     refreshApp(app);
   }
   return (
@@ -126,7 +151,7 @@ function DeleteVolumeDialog({ volume, onClose }: { volume: Volume; onClose: () =
       confirmLabel={t("action.delete.label")}
       confirmText={inUse ? undefined : name}
       disabled={inUse}
-      cli={["volumes", "rm", name, "--provider", provider, force && "--force"]}
+      cli={["volumes", "rm", name, ...(isResource ? [] : ["--provider", provider, force && "--force"])]}
       onConfirm={remove}
     >
       {inUse && <Alert tone="warning" title={t("volumes.inUse")} />}
