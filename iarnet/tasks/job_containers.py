@@ -177,7 +177,7 @@ async def find_job_target(store: Store, app_name: str, component_name: str) -> J
         def rank(each: Instance) -> tuple[object, ...]:
             state = states[each.provider_id]
             is_current = (each.image == image, each.revision <= app.revision)
-            return (*is_current, state.status == "active", each.revision, -each.replica)
+            return (*is_current, state.status == "active", not state.is_cordoned, each.revision, -each.replica)
 
         if target := await _copy_instance(store, app, max(own, key=rank)):
             return target
