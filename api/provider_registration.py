@@ -12,7 +12,8 @@ from api.views.resources import get_resource
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, ProviderRefused, ProviderUnavailable
 from iarnet.models.access import Principal, Resource
 from iarnet.models.credential import CredentialScope
-from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
+from iarnet.models.provider import MACHINE_POOL_LABEL, ProviderHealth, ProviderInspection, ProviderRegistration
+from iarnet.providers.cloud.machines import list_lasting_volumes
 
 _CREDENTIAL_KEYS = ("kubeconfig", "client_key", "ssh_key", "token", "password")
 
@@ -79,8 +80,20 @@ async def edit_provider(context: ApiContext, provider_id: str, changes: Provider
 
 
 async def unregister_provider(context: ApiContext, provider_id: str) -> None:
-    """Remove a provider, and the credentials that were stored with it."""
+    """Remove a provider, and the credentials that were stored with it.
+
+    Raises:
+        Conflict: It is a pool's machine with a volume, which nobody could reach without its credentials.
+    """
     registered = [r for r in await context.store.providers.list_registrations() if r.id == provider_id]
+    is_machine = any(MACHINE_POOL_LABEL in each.labels for each in registered)
+    if is_machine and (volumes := await list_lasting_volumes(context.store, provider_id)):
+        raise Conflict(
+            f"Machine {provider_id} holds the volume {volumes[0]}, and its only key would be deleted.",
+            where=provider_id,
+            hint="Move the data with `iarnet apps move`, or give it up with "
+            f"`iarnet volumes rm {volumes[0]} --provider {provider_id} --force`.",
+        )
     await context.remove_provider(provider_id)
     for registration in registered:
         for name in registration.secrets.values():

@@ -43,6 +43,7 @@ from iarnet.scheduling.placement.capacity import allocatable_resources
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 
+_UNLISTED_HINT = "Restore its tags, or give the pool a credential of its account."
 _POLL_S, _CHECK_S, _SWEEP_S = 3.0, 15.0, 60.0
 # Work that was placed just before the cordon gets its lease in this time.
 _DRAIN_S = 3.0
@@ -110,6 +111,13 @@ async def destroy_orphans(store: Store, secrets: SecretStore, owner: str, pool: 
     if kept != current.kept_instances:
         await store.pools.update(pool.name, lambda stored: stored.model_copy(update={"kept_instances": kept}))
     return kept
+
+
+async def list_lasting_volumes(store: Store, provider_id: str) -> list[str]:
+    """Return the volumes for which a machine is kept, as `APP/KEY`."""
+    records = (each for each in await store.volumes.list() if each.provider_id == provider_id)
+    lasting = (r for r in records if not is_task_app(r.app) or parse_own_volume_key(r.key) == HOME_VOLUME)
+    return [f"{each.app}/{each.key}" for each in lasting]
 
 
 class _MachineStep:
@@ -195,6 +203,12 @@ class _MachineStep:
     async def _watch(self) -> float:
         """Keep a machine while it is used, and drain it once it is idle or beyond the maximum."""
         if not await self._find_active_state() and not await self._find_instances():
+            # A credential of another account, or an edited tag, hides an instance too.
+            volumes = await self._list_volumes()
+            if volumes and not await self._vendor.is_terminated(self.machine.instance_id):
+                message = f"It does not answer, and the vendor does not list {self.machine.instance_id}."
+                give_up = f"If it is gone, run `iarnet volumes rm {volumes[0]} --provider {self._name} --force`."
+                raise NotFound(message, hint=f"{_UNLISTED_HINT} {give_up}")
             hint = "The pool replaces it if work waits. Its volumes are lost."
             return await self._fail(NotFound(f"Machine {self._name} was terminated at the vendor.", hint=hint))
         holder, is_surplus = await self._find_holder(), self._pool.is_surplus(self._name)
@@ -223,8 +237,9 @@ class _MachineStep:
         if (left_s := _DRAIN_S - (self._now() - self.machine.changed_at).total_seconds()) > 0:
             return left_s
         if not await self._find_instances():
-            hint = "Restore its tags, or give the pool a credential of its account."
-            raise NotFound(f"It answers, but the vendor does not list {self.machine.instance_id}.", hint=hint)
+            raise NotFound(
+                f"It answers, but the vendor does not list {self.machine.instance_id}.", hint=_UNLISTED_HINT
+            )
         fault_injection.crash_if_fault_armed("machine.drained")
         try:
             await self._remove_provider()
@@ -282,9 +297,7 @@ class _MachineStep:
         return f"It runs {', '.join(names[:5])}." if names else ""
 
     async def _list_volumes(self) -> list[str]:
-        records = (each for each in await self._store.volumes.list() if each.provider_id == self._name)
-        lasting = (r for r in records if not is_task_app(r.app) or parse_own_volume_key(r.key) == HOME_VOLUME)
-        return [f"{each.app}/{each.key}" for each in lasting]
+        return await list_lasting_volumes(self._store, self._name)
 
     async def _was_used(self, since: datetime, now: datetime) -> bool:
         """Return whether work has come and gone between two checks."""
@@ -313,7 +326,8 @@ class _MachineStep:
             self.machine = changed
 
     def _describe(self, error: IarnetError) -> str:
-        return self._machines.secrets.redact(" ".join((error.message, *error.log[-2:])))[:1000]
+        text = self._machines.secrets.redact(" ".join((error.message, *error.log[-2:])))[:1000]
+        return text if text.endswith(".") else f"{text}."
 
     @property
     def _start_age_s(self) -> float:

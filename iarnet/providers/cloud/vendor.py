@@ -15,6 +15,7 @@ from iarnet.secrets.base import SecretStore
 
 T = TypeVar("T")
 
+_ENDED_STATES = ("shutting-down", "terminated")
 _INSTALLATION_TAG, _POOL_TAG, _MACHINE_TAG = "iarnet:installation", "iarnet:pool", "iarnet:machine"
 _VOLUMES_TAG = "iarnet:volumes"
 _TIMEOUT_S = 30
@@ -60,9 +61,14 @@ class CloudVendor:
         return [
             _to_instance(node)
             for node in nodes
-            if node.extra["status"] not in ("shutting-down", "terminated")
+            if node.extra["status"] not in _ENDED_STATES
             and node.extra["client_token"] == self._derive_token(node.extra["tags"].get(_MACHINE_TAG, ""))
         ]
+
+    async def is_terminated(self, instance_id: str) -> bool:
+        """Return whether the vendor reports an instance as terminated, which EC2 does for about an hour."""
+        nodes = await self._call(lambda driver: driver.list_nodes(ex_filters={"instance-id": instance_id}))
+        return any(node.id == instance_id and node.extra["status"] in _ENDED_STATES for node in nodes)
 
     async def create_instance(self, machine: str, size: str, user_data: str) -> CloudInstance:
         """Create a machine's instance, with its tags. The client token makes the vendor ignore a repetition."""

@@ -58,6 +58,12 @@ def _choose_hint(
     group: Sequence[PlacementDemand], ranking: Ranking, states: Collection[ProviderState], app: str
 ) -> str:
     filters = {rejection.filter for rejection in ranking.rejections}
+    pool = next((demand.constraints.pool for demand in group if demand.constraints.pool), None)
+    if pool and not any(pool in state.pools for state in states):
+        return (
+            f"Pool {pool} has no provider. A deployment creates no cloud machine; get one first with "
+            f"`iarnet providers allocations create --pool {pool}`."
+        )
     if "registry" in filters:
         return REGISTRY_HINT
     if too_small := [state for state in states if ranking.get_rejecting_filter(state.info.id) == "resources"]:
