@@ -8,6 +8,7 @@ from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.component import Component, ComponentKind, EnvVar, HealthCheck, ImageVolumes, SharedMount, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.devices import MAX_PROBLEM_LENGTH, DeviceGrants, DeviceNeeds
+from iarnet.models.gang import MAX_GANG_SIZE, GangNetwork
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image_pin import ImagePin, select_image_reference
 from iarnet.models.listen_address import HostIp
@@ -50,7 +51,7 @@ class InstanceSpec(Value):
     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
     registry credential, and the network of a task. `mounts` are the volumes of resources or their copies, and
     `host_mounts` the offered directories of the provider's machine. `image_app` is the application that built
-    `image`, if that is not `app`.
+    `image`, if that is not `app`. `gang` connects a task to the other members of its gang.
     `image_pin` identifies the content of `image`, whose tag may have moved since.
     With `memory_burst`, the ledger grants it `memory_headroom_bytes` above its reservation, as it grants `devices`.
     """
@@ -89,6 +90,7 @@ class InstanceSpec(Value):
     container: ContainerOptions = ContainerOptions()
     secret_versions: dict[str, str] = {}
     singleton: bool = False
+    gang: GangNetwork | None = Field(default=None, exclude_if=lambda network: network is None)
     workload: WorkloadType = "container"
     task_files: bool = False
     allocation: str | None = Field(default=None, pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -176,6 +178,7 @@ class Instance(Value):
     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
     `storage_stop` says why it was killed to keep its disk from filling up. Only a user starts it again.
     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
+    `unreached_ranks`, which only `inspect` reports, are the members of its gang's overlay that have never answered.
     `preemption` says for which work the owner of a peer's provider stops it.
     `notes` are for the user, and only the result of deploying the instance has any.
     `memory_limit_bytes` and `cpu_limit_millis` are the limits that its provider enforces, or 0 if not reported.
@@ -200,6 +203,7 @@ class Instance(Value):
     volumes: tuple[str, ...] = ()
     devices: DeviceGrants = ()
     device_problem: str = Field(default="", max_length=2 * MAX_PROBLEM_LENGTH)
+    unreached_ranks: tuple[int, ...] = Field(default=(), max_length=MAX_GANG_SIZE)
     exit_code: int | None = None
     oom_killed: bool = False
     memory_limit_bytes: int = Field(default=0, ge=0, le=2**63)

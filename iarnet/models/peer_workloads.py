@@ -44,6 +44,7 @@ _SPEC_FIELDS = (
     *("memory_burst", "memory_headroom_bytes"),  # the owner grants the headroom too
     "mounts",  # the provider finds only the borrower's own volumes
     "host_mounts",  # the provider checks them against the directories that its owner lends
+    "gang",  # the owner checks its endpoints
     "image_pin",  # selects one of the borrower's own images by name, never by ID
     "image_app",  # only for a task, which can name none but the borrower's own images
     *("priority", "preemptible", "is_claim", "project", "max_price"),
@@ -182,6 +183,8 @@ def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
         yield Refusal("kind", "a task that is not a job")
     if spec.image_app and not is_task_app(spec.app):
         yield Refusal("image_app", "the option image_app")
+    if spec.gang and not is_task_app(spec.app):
+        yield Refusal("gang", "a gang of anything but tasks")
     if spec.allocation and not is_task_app(spec.app):
         yield Refusal("allocation", "an allocation for anything but a task")
     if is_task_app(spec.app) and is_allocation_name(spec.name):

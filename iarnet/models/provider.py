@@ -70,6 +70,7 @@ class ProviderCapabilities(Value):
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
         cert_manager: With `native_services`, the platform obtains the ACME certificates of domains.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+        overlays: Its containers can share a gang with those of other providers.
         firewall: The kinds of firewall rule that it enforces. Without `native_services`, it then implements
             `NetworkLookup` and, for `deny-egress`, `EgressControl`.
         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
@@ -102,6 +103,7 @@ class ProviderCapabilities(Value):
     native_services: bool = False
     cert_manager: bool = False
     tunnels: bool = False
+    overlays: bool = True
     firewall: tuple[FirewallRuleKind, ...] = ()
     self_healing: bool = False
     builds: bool = False

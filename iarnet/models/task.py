@@ -281,7 +281,8 @@ class TaskAttempt(Value):
     without it has not run. `ports` are published on the provider's host while the attempt runs.
     `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
     `preemption` and `failed_member`, the ID of another member of its gang,
-    say why it has to stop early. `gang_providers` has the provider of each member, by rank.
+    say why it has to stop early. `gang_providers` has the provider of each member, by rank. If these differ,
+    `gang_addresses` has the IPv4 addresses between which a gang of containers sends its traffic.
     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
     `volume_copies` has the key of the cached copy that it mounts in place of a named volume, by name.
     """
@@ -308,6 +309,7 @@ class TaskAttempt(Value):
     volume: str = ""
     volume_note: str = ""
     volume_copies: dict[str, str] = {}
+    gang_addresses: tuple[str, ...] = ()
 
     @property
     def was_preempted(self) -> bool:

@@ -5,6 +5,7 @@ from typing import NamedTuple
 from iarnet.models.base import Value
 from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
 from iarnet.models.explanation import PlacementDecision
+from iarnet.models.gang import MachineRoute
 from iarnet.models.lease import Lease
 from iarnet.models.pool import Pool
 from iarnet.models.preemption import MAX_PRIORITY
@@ -37,12 +38,16 @@ class ProviderRefusal(NamedTuple):
 
 
 class TaskAssignment(NamedTuple):
-    """A task, its provider, and the reasons. `devices` are those that the owner of a peer's provider has granted."""
+    """A task, its provider, and the reasons. `devices` are those that the owner of a peer's provider has granted.
+
+    `address` is where the other members of a gang reach the provider's machine.
+    """
 
     task_id: str
     provider: ProviderState
     devices: tuple[DeviceGrant, ...] = ()
     decision: PlacementDecision = PlacementDecision()
+    address: str = ""
 
 
 class QueueSnapshot(Value):
@@ -57,7 +62,8 @@ class QueueSnapshot(Value):
         borrowed: The ledger's entries for the tasks of other nodes that have not exited, each with the priority that
             this node allows it.
         nominations: The peer's provider whose owner is preempting for a queued task, by task ID.
-        deferred: The reason for each queued task that must wait for its turn in a group, by task ID.
+        deferred: The reason for each queued task that must wait for its turn in a group or for `routes`, by task ID.
+        routes: How the machines of providers are reached, by provider ID. Known only while a gang is queued.
         accounts: The quotas of the tasks' projects, and what else counts against them. A missing one has no limits.
         pools: The pools that create machines.
         volumes: The named volumes that the queued tasks mount, by project and name.
@@ -72,6 +78,7 @@ class QueueSnapshot(Value):
     borrowed: tuple[Lease, ...] = ()
     nominations: dict[str, str] = {}
     deferred: dict[str, str] = {}
+    routes: dict[str, MachineRoute] = {}
     accounts: dict[str, QuotaAccount] = {}
     pools: tuple[Pool, ...] = ()
     volumes: dict[str, dict[str, VolumeStatus]] = {}

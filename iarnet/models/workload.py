@@ -11,6 +11,8 @@ WorkloadType = Literal["container", "process", "vm"]
 TASK_APP = "iarnet-tasks"
 """The application name of every task's instance, so that tasks share one namespace or lease per provider."""
 
+TASK_INSTANCE_PREFIX = "iarnet-task-"
+
 TASK_EPOCH = 1
 """The epoch of every call for a task. An attempt has its own instance name, so nothing needs fencing."""
 
@@ -36,7 +38,7 @@ def is_task_image_app(app: str) -> bool:
 
 def build_task_instance_name(task_id: str, attempt: int) -> str:
     """Return the name of the instance of a task's attempt, which counts from 1."""
-    return f"iarnet-task-{task_id}-{attempt}"
+    return f"{TASK_INSTANCE_PREFIX}{task_id}-{attempt}"
 
 
 def build_job_instance_name(task_id: str, attempt: int) -> str:

@@ -36,7 +36,7 @@ def explain_wait(snapshot: QueueSnapshot, task: Task) -> WaitExplanation:
     first = next(n for n, decision in enumerate(decisions) if decision.task_id in (task.gang or [task.id]))
     for earlier in decisions[:first]:
         replay.apply(earlier)
-    decision, ranking = decisions[position], replay.rank(task)
+    decision, ranking = decisions[position], replay.rank(task, decisions[first].anchor)
     if decisions[first].awaits_quota:
         remedies = _list_quota_remedies(snapshot, task)
     else:

@@ -265,10 +265,12 @@ def _assign(connection: Connection, assignments: Sequence[TaskAssignment], max_a
     if queued[0].needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() + len(queued) > max_active:
         return False
     gang_providers = tuple(each.provider.info.id for each in assignments) if queued[0].gang else ()
-    for task, (_, provider, devices, decision) in zip(queued, assignments, strict=True):
+    is_spread = len({*gang_providers}) > 1 and all(each.address for each in assignments)
+    gang_addresses = tuple(each.address for each in assignments) if is_spread else ()
+    for task, (_, provider, devices, decision, _) in zip(queued, assignments, strict=True):
         id, quote = provider.info.id, provider.info.attributes.quote(task.spec.resources.to_resources())
         assigned = begin_attempt(task, id, now).update_attempt(
-            quote=quote, devices=devices, gang_providers=gang_providers
+            quote=quote, devices=devices, gang_providers=gang_providers, gang_addresses=gang_addresses
         )
         lease, limits = build_task_lease(assigned), {id: allocatable_resources(provider)}
         cpu_limited = [id] if "cpu_millis" in enforced_resources(provider) else []

@@ -29,6 +29,7 @@ from iarnet.store.named_volumes import load_volume_statuses
 from iarnet.store.placement_context import PlacementContexts
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
+from iarnet.tasks.gang_routes import GangMachines, GangRoutes
 from iarnet.tasks.group_turns import GroupTurns
 from iarnet.tasks.peer_requests import PeerRequests
 from iarnet.tasks.preemption import TaskPreemptor
@@ -54,6 +55,7 @@ class TaskDispatcher:
         wakeup: Setting it has the effect of `wake`.
         on_dispatch: Called after each pass, with the IDs of the providers that the waiting tasks need.
         on_preempt: Called after victims have been marked. Those of this node are stopped by their own attempts.
+        machines: The machines that gangs may span. Without them, no route is checked and no overlay is made.
 
     Attributes:
         reservations: The owners of peers' providers.
@@ -72,6 +74,7 @@ class TaskDispatcher:
         wakeup: asyncio.Event | None = None,
         on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None,
         on_preempt: Callable[[], Awaitable[None]] | None = None,
+        machines: GangMachines | None = None,
     ) -> None:
         self._on_dispatch = on_dispatch
         self.reservations = reservations
@@ -86,6 +89,7 @@ class TaskDispatcher:
         self._notices_due = asyncio.Event()
         self._pauses: dict[str, _Pause] = {}
         self._peers = PeerRequests(store.tasks, reservations, policy.max_concurrent, self.wake)
+        self._routes = GangRoutes(machines, self.wake) if machines else None
         self._awaited = frozenset[str]()
 
     def wake(self) -> None:
@@ -187,6 +191,9 @@ class TaskDispatcher:
         context = await self._contexts.load_for_queue(known, active, queued, [*pending.values()])
         for statuses in volumes.values():
             context = add_volume_locations(context, statuses)
+        gangs = [task.id for task in waiting if task.gang and task.spec.type == "container"]
+        routes = self._routes.list_routes(states.values()) if gangs and self._routes else {}
+        unrouted = dict.fromkeys(gangs if routes is None else (), "Checking which machines can reach each other.")
         return QueueSnapshot(
             queued=waiting,
             active=tuple(active),
@@ -195,7 +202,8 @@ class TaskDispatcher:
             refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
             borrowed=borrowed,
             nominations=self.preemptor.list_nominations(),
-            deferred=self.turns.list_deferred(takers, states.values()),
+            deferred=unrouted | self.turns.list_deferred(takers, states.values()),
+            routes=routes or {},
             accounts=accounts,
             pools=tuple(pool for pool in await self._store.pools.list_pools() if pool.cloud),
             volumes=volumes,
@@ -229,10 +237,11 @@ class TaskDispatcher:
         states = {state.info.id: state for state in snapshot.providers}
         waiting = {task.id: task for task in snapshot.queued}
         reasons = explain_placements(snapshot, decisions)
+        addresses = {id: route.address for id, route in snapshot.routes.items()}
         chosen = {
-            each.task_id: TaskAssignment(each.task_id, states[each.provider_id], decision=reasons[each.task_id])
-            for each in decisions
-            if each.provider_id
+            id: TaskAssignment(id, states[provider_id], decision=reasons[id], address=addresses.get(provider_id, ""))
+            for id, provider_id, *_ in decisions
+            if provider_id
         }
         for task in (waiting[id] for id in chosen if not (waiting[id].gang and waiting[id].index)):
             members = [(waiting[id], chosen[id]) for id in task.gang or [task.id]]
@@ -300,4 +309,6 @@ class TaskDispatcher:
 
     async def _close(self) -> None:
         await self._peers.aclose()
+        if self._routes:
+            await self._routes.aclose()
         await self.preemptor.aclose()

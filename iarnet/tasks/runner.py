@@ -51,6 +51,7 @@ from iarnet.tasks.device_watch import watch_devices
 from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.files import TaskFileService
+from iarnet.tasks.gang_watch import watch_gang
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.job_containers import JobContainers, PrepareStart
 from iarnet.tasks.log_collector import TaskLogCollector
@@ -362,6 +363,7 @@ class TaskRunner:
     async def _wait_for_verdict(self, task: Task, provider: Provider) -> _Verdict:
         # A slow measurement must not delay a timeout or a request to stop.
         watches = [asyncio.create_task(watch(task, provider)) for watch in (watch_disk_usage, watch_devices)]
+        watches.append(asyncio.create_task(watch_gang(task, provider, self.store.tasks)))
         try:
             while not (done := await _wait_for_first(watches, self._get_tick_s())):
                 task = await self.store.tasks.get(task.id)

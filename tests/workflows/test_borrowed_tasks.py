@@ -8,6 +8,7 @@ from temporalio.client import Client
 
 from iarnet.errors import InsufficientCapacity, ProviderRefused
 from iarnet.federation.sharing import scoped_provider
+from iarnet.models.gang import GangNetwork
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.provider import LOCAL_PROVIDER_ID
@@ -131,3 +132,11 @@ async def test_one_borrower_cannot_start_more_tasks_than_it_can_follow(client: C
             await ann.reserve_task(build_task_instance_name(str(number), 1), _SMALL)
         with pytest.raises(InsufficientCapacity, match=f"at most {MAX_PEER_TASKS} tasks"):
             await ann.reserve_task(build_task_instance_name("last", 1), _SMALL)
+
+
+async def test_borrower_cannot_aim_an_overlay_at_an_unknown_host(client: Client, tmp_path: Path) -> None:
+    gang = GangNetwork(hosts=("task-a-1", "task-b-1"), rank=0, endpoints=("192.0.2.1", "192.0.2.2"))
+    async with open_owner(client, tmp_path) as node:
+        ann = await node.get_scope()
+        with pytest.raises(ProviderRefused, match=r"192\.0\.2\.2 is not one of them"):
+            await ann.deploy(build_task_spec("a", "true").model_copy(update={"gang": gang}), {})

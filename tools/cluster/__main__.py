@@ -20,6 +20,7 @@ import httpx
 import psutil
 
 from iarnet.errors import IarnetError
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tools.cluster import shop
 from tools.cluster.engines import ensure_template
 from tools.cluster.hosts import ClusterError, run_program
@@ -72,7 +73,8 @@ class LocalCluster:
         repository = update_shop_repository(self.directory / shop.APP)
         docker_url = os.environ.get("DOCKER_HOST") or "unix:///var/run/docker.sock"
         images = asyncio.run(shop.build_images(repository, docker_url, self._environment, print_progress))
-        template = ensure_template(docker_url, images)
+        shop.pull_if_missing(docker_url, DEFAULT_BASE_IMAGE)  # it connects the members of a gang
+        template = ensure_template(docker_url, {*images, DEFAULT_BASE_IMAGE})
         print_progress(f"images  {len(images)} ready for the hosts ({watch})")
         topology = self._find_running(template) or self._start(template)
         self._join(topology)

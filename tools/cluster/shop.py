@@ -56,12 +56,13 @@ async def build_images(
                     report(f"built   {component.name} ({result.duration_s:.1f} s)")
             else:
                 image = component.image or ""
-                _pull_if_missing(docker_url, image)
+                pull_if_missing(docker_url, image)
             images.append(image)
     return images
 
 
-def _pull_if_missing(docker_url: str, image: str) -> None:
+def pull_if_missing(docker_url: str, image: str) -> None:
+    """Pull an image, unless the engine has it."""
     try:
         run_program("docker", "--host", docker_url, "image", "inspect", image)
     except ClusterError:

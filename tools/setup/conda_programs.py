@@ -21,11 +21,15 @@ VERSIONS = MappingProxyType(
         "kubernetes-server": "1.34.3",
         "nodejs": "22.22.3",
         "nomad": "1.6.3",
+        "pytorch-cpu": "2.10.0",
         "seaweedfs": "4.18",
         "traefik": "3.7.1",
     }
 )
 """Package name -> pinned version."""
+
+# Intel's MKL, the default, is several times the size of everything else.
+_CONSTRAINTS = MappingProxyType({"pytorch-cpu": ("python=3.11", "nomkl", "libblas=*=*openblas")})
 
 KUBERNETES_PROGRAMS = MappingProxyType(
     {
@@ -56,7 +60,8 @@ def ensure_package(name: str) -> Path | None:
         if not marker.exists():
             shutil.rmtree(prefix, ignore_errors=True)
             create = ("micromamba", "create", "--yes", "--prefix", str(prefix), "--channel", "conda-forge")
-            run_logged(name, (*create, f"{name}={VERSIONS[name]}"), timeout=INSTALL_SECONDS)
+            packages = (f"{name}={VERSIONS[name]}", *_CONSTRAINTS.get(name, ()))
+            run_logged(name, (*create, *packages), timeout=INSTALL_SECONDS)
             marker.touch()
     print_progress(f"conda   {name} ({watch})")
     return prefix / "bin"

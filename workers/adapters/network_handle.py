@@ -49,6 +49,10 @@ class NetworkHandle:
         """Return this node's ID."""
         return self.service.membership.node_id if self.service else ""
 
+    def get_address(self) -> str:
+        """Return the `host:port` that the node advertises, or ""."""
+        return self.service.advertised_address if self.service else ""
+
     def get_credentials(self) -> SealingCredentials | None:
         """Return the node's credentials, or None while it is not a member."""
         return self.service.membership.credentials if self.service else None

@@ -23,6 +23,7 @@ from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.base import Provider
 from iarnet.providers.docker.factory import default_docker_sockets
+from iarnet.tasks.gang_routes import GangMachines
 from iarnet.tasks.service import TaskService
 from iarnet.traffic.firewall.controller import FirewallController
 from workers.adapters.control import NodeControl
@@ -51,6 +52,7 @@ class NodeAdapters(LocalAdapters):
     sharing: NodeSharing
     control: NodeControl
     tasks: TaskService
+    machines: GangMachines
     groups: GroupService
     watches: WatchActivities
     firewall: FirewallController
@@ -66,6 +68,7 @@ async def open_node_adapters(
     node, local_id = settings.node_name, node_mode.get_local_provider_id(settings)
 
     dispatch_due = asyncio.Event()
+    machines = GangMachines(node, network.get_address, network.list_peers, network.calls)
     sharing = NodeSharing(
         settings,
         store,
@@ -76,6 +79,7 @@ async def open_node_adapters(
         notify=partial(notify_lease_workflow, client, node),
         on_release=dispatch_due.set,
         get_node_id=network.get_node_id,
+        machines=machines,
     )
     stack.push_async_callback(sharing.aclose)
     await sharing.controllers.load()
@@ -96,6 +100,7 @@ async def open_node_adapters(
         clock=clock,
         leases=sharing.leases,
         wakeup=dispatch_due,
+        machines=machines,
     )
     stack.push_async_callback(tasks.janitor.aclose)
     notify_group = partial(notify_group_workflow, client, node)
@@ -117,6 +122,7 @@ async def open_node_adapters(
         sharing=sharing,
         control=control,
         tasks=tasks,
+        machines=machines,
         groups=groups,
         watches=watches,
         firewall=FirewallController(

@@ -11,6 +11,7 @@ from iarnet.models.sharing import ImagePolicy, SharingPolicy
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.tasks.gang_routes import GangMachines
 
 
 class NodeSharing:
@@ -33,12 +34,13 @@ class NodeSharing:
         notify: LeaseHook,
         on_release: Callable[[], None] = lambda: None,
         get_node_id: Callable[[], str] = str,
+        machines: GangMachines | None = None,
     ) -> None:
         policy = create_sharing_policy(settings)
         partitions = Partitions(providers, secrets, owner, policy)
         self.leases = LeaseService(store, secrets, partitions, policy, clock, notify, on_release)
         self.controllers = ControlTable(store.controls, settings.node_name)
-        self.scopes = MemberScopes(self.leases, self.controllers, get_node_id)
+        self.scopes = MemberScopes(self.leases, self.controllers, get_node_id, machines)
 
     async def aclose(self) -> None:
         """Close the connections. Borrowed instances keep running."""

@@ -18,6 +18,7 @@ from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.builds import TaskBuilder, TaskImages
 from iarnet.tasks.dispatcher import TaskDispatcher
+from iarnet.tasks.gang_routes import GangMachines
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.service import TaskService
 
@@ -36,6 +37,7 @@ def create_task_service(
     clock: Clock,
     leases: LeaseService | None = None,
     wakeup: asyncio.Event | None = None,
+    machines: GangMachines | None = None,
 ) -> TaskService:
     """Create the service behind the routes for tasks. It starts nothing until its dispatcher runs.
 
@@ -58,6 +60,7 @@ def create_task_service(
         policy,
         clock,
         wakeup=wakeup,
+        machines=machines,
         on_dispatch=leases.accounting.set_awaited_providers if leases else lambda _: None,
         on_preempt=leases.preemption.stop_victims if leases else None,
     )

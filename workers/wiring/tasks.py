@@ -57,6 +57,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
         watches=[tasks.prepare_task_attempt, tasks.run_task_attempt, tasks.collect_task_attempt],
         builds=[tasks.build_task_image],
+        peer_methods=[node.machines.register],
         controllers={
             "recovered": [
                 *dispatcher.controllers,

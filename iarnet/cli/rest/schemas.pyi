@@ -1485,6 +1485,14 @@ class ForwardedPort(TypedDict):
 
 
 @final
+class GangNetwork(TypedDict):
+    hosts: list[str]
+    rank: int
+    endpoints: NotRequired[list[str]]
+    key: NotRequired[str]
+
+
+@final
 class GitSource(TypedDict):
     url: str
     ref: NotRequired[str]
@@ -2254,6 +2262,7 @@ class ProviderCapabilities(TypedDict):
     native_services: NotRequired[bool]
     cert_manager: NotRequired[bool]
     tunnels: NotRequired[bool]
+    overlays: NotRequired[bool]
     firewall: NotRequired[list[Literal['allow-app', 'restrict-sources', 'deny-egress']]]
     self_healing: NotRequired[bool]
     builds: NotRequired[bool]
@@ -4841,6 +4850,7 @@ class Instance(TypedDict):
     volumes: NotRequired[list[str]]
     devices: NotRequired[list[DeviceGrant]]
     device_problem: NotRequired[str]
+    unreached_ranks: NotRequired[list[int]]
     exit_code: NotRequired[int | None]
     oom_killed: NotRequired[bool]
     memory_limit_bytes: NotRequired[int]
@@ -4897,6 +4907,7 @@ class InstanceSpec(TypedDict):
     container: NotRequired[ContainerOptions]
     secret_versions: NotRequired[dict[str, str]]
     singleton: NotRequired[bool]
+    gang: NotRequired[GangNetwork | None]
     workload: NotRequired[Literal['container', 'process', 'vm']]
     task_files: NotRequired[bool]
     allocation: NotRequired[str | None]
@@ -5639,6 +5650,7 @@ class TaskAttempt(TypedDict):
     volume: NotRequired[str]
     volume_note: NotRequired[str]
     volume_copies: NotRequired[dict[str, str]]
+    gang_addresses: NotRequired[list[str]]
 
 
 @final

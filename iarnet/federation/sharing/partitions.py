@@ -8,7 +8,7 @@ from iarnet.errors import NotFound
 from iarnet.federation.sharing.secrets import BorrowerSecrets
 from iarnet.models.instance import Instance
 from iarnet.models.peer_workloads import MAX_EPOCH
-from iarnet.models.provider import UsageSample
+from iarnet.models.provider import ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import Scope, SharingPolicy
@@ -107,6 +107,10 @@ class Partitions:
     def list_provider_ids(self) -> set[str]:
         """Return the IDs of the attached providers. Other nodes that share the store have others."""
         return {each.info.id for each in self._providers.all()}
+
+    def list_providers(self) -> list[ProviderInfo]:
+        """Describe the attached providers."""
+        return [each.info for each in self._providers.all()]
 
     def get(self, scope: Scope) -> Partition:
         """Return a scope's partition. Raises `NotFound` unless its provider is attached and can be shared."""

@@ -54,6 +54,7 @@ from iarnet.providers.capabilities import (
     require_task_files,
     require_written_files,
 )
+from iarnet.tasks.gang_routes import GangMachines
 
 T = TypeVar("T")
 
@@ -64,10 +65,18 @@ _INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
 class MemberScopes:
     """Implements `ProviderScopes`. The transport has applied the access lists and the remote-access switch.
 
-    `get_node_id` returns this node's ID, which is empty until the network has started.
+    `get_node_id` returns this node's ID, which is empty until the network has started. Without `machines`, no gang
+    may send traffic to another machine.
     """
 
-    def __init__(self, leases: LeaseService, controllers: ControlTable, get_node_id: Callable[[], str] = str) -> None:
+    def __init__(
+        self,
+        leases: LeaseService,
+        controllers: ControlTable,
+        get_node_id: Callable[[], str] = str,
+        machines: GangMachines | None = None,
+    ) -> None:
+        self._machines = machines
         self.leases = leases
         self._get_node_id = get_node_id
         self._controllers = controllers
@@ -84,7 +93,9 @@ class MemberScopes:
             self._controllers.require_adopter_of_any(member.id, origin_id)
         is_local = bool(origin_id) and origin_id == self._get_node_id()
         scope = Scope(origin_id=origin_id or member.id, provider_id=provider_id, is_local=is_local)
-        found = MemberScope(member, scope, self.leases, self._controllers, as_adopter=bool(origin_id))
+        found = MemberScope(
+            member, scope, self.leases, self._controllers, as_adopter=bool(origin_id), machines=self._machines
+        )
         await self.leases.renew(scope, member.id)
         return found
 
@@ -93,7 +104,14 @@ class MemberScope:
     """Implements `ProviderScope` for one request. Raises `NotFound` unless the provider is offered."""
 
     def __init__(
-        self, member: Member, scope: Scope, leases: LeaseService, controllers: ControlTable, *, as_adopter: bool
+        self,
+        member: Member,
+        scope: Scope,
+        leases: LeaseService,
+        controllers: ControlTable,
+        *,
+        as_adopter: bool,
+        machines: GangMachines | None = None,
     ) -> None:
         self.scope = scope
         self.leases = leases
@@ -104,6 +122,7 @@ class MemberScope:
         self._member = member
         self._controllers = controllers
         self._as_adopter = as_adopter
+        self._machines = machines
 
     @property
     def provider(self) -> ContainerProvider:
@@ -143,6 +162,7 @@ class MemberScope:
         for port in spec.ports:
             if port.host_port:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
+        await self._require_member_endpoints(spec)
         return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets, inputs))
 
     async def reserve_task(
@@ -228,6 +248,19 @@ class MemberScope:
                 where="placement.max_price",
                 component=component,
                 hint="Raise the maximum price, or use another provider.",
+            )
+
+    async def _require_member_endpoints(self, spec: InstanceSpec) -> None:
+        """Refuse an overlay to any other host. Its packets come from the host, past the filters for containers."""
+        if not (spec.gang and (endpoints := spec.gang.remote_endpoints)):
+            return
+        own = self.leases.partitions.list_providers()
+        if unknown := await self._machines.find_unknown(endpoints, own) if self._machines else min(endpoints):
+            raise ProviderRefused(
+                f"Node {self.leases.policy.node} sends a gang's traffic only to machines that members advertise, "
+                f"and {unknown} is not one of them.",
+                where="gang",
+                hint="See `iarnet network peers ls` on that node, or choose the gang's machines with `--provider`.",
             )
 
     async def _preview_task_lease(self) -> PeerLease:

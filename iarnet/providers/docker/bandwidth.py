@@ -43,7 +43,7 @@ class BandwidthLimiter:
             if self._limited_starts.get(id) == started_at:
                 return
             try:
-                await self._throttle(container)
+                await self.apply(container)
             except IarnetError:
                 if await self._is_still_running(id, started_at):
                     raise
@@ -85,7 +85,8 @@ class BandwidthLimiter:
             if container := await self._engine.inspect_container(listed["Id"]):
                 await self.ensure(container)
 
-    async def _throttle(self, container: dict[str, Any]) -> None:
+    async def apply(self, container: dict[str, Any]) -> None:
+        """Throttle a running container to the limit in its labels. Raises as `ensure` does."""
         labels = container["Config"]["Labels"]
         network = container["NetworkSettings"]["Networks"].get(container["HostConfig"]["NetworkMode"]) or {}
         if not network.get("IPAddress"):

@@ -113,7 +113,9 @@ def container_config(
         "HostConfig": _host_config(spec, names, addresses, publish_address)
         | {"Mounts": _mounts(spec, volume_names, mounts)},
     }
-    if spec.container.network == "app":
+    if spec.gang:  # with an overlay, the sandbox has the host name
+        body["Hostname"] = None if spec.gang.endpoints else spec.container.hostname or spec.gang.host
+    if spec.container.network == "app" and not (spec.gang and spec.gang.endpoints):
         joined = {names.network(spec.app, spec.network_project): {"Aliases": list(spec.aliases)}}
         body["NetworkingConfig"] = {"EndpointsConfig": joined}
     return {key: value for key, value in body.items() if value is not None}
@@ -176,8 +178,9 @@ def _host_config(
     spec: InstanceSpec, names: DockerNames, addresses: Mapping[int, str], publish_address: str
 ) -> dict[str, Any]:
     memory = spec.memory_limit_bytes
+    sandbox = {"NetworkMode": f"container:{names.sandbox_container(spec.name)}"}
     return {
-        **_network_options(spec, names, addresses),
+        **(sandbox if spec.gang and spec.gang.endpoints else build_network_options(spec, names, addresses)),
         "PortBindings": {
             _port_key(p): [
                 {"HostIp": select_listen_address(p.host_ip, publish_address), "HostPort": str(p.host_port)}
@@ -257,7 +260,8 @@ def _process_options(options: ContainerOptions) -> dict[str, Any]:
     }
 
 
-def _network_options(spec: InstanceSpec, names: DockerNames, addresses: Mapping[int, str]) -> dict[str, Any]:
+def build_network_options(spec: InstanceSpec, names: DockerNames, addresses: Mapping[int, str]) -> dict[str, Any]:
+    """Return the fields of `HostConfig` that describe an instance's network. See `container_config`."""
     options = spec.container
     if options.network == "none":
         return {"NetworkMode": "none"}

@@ -14,7 +14,7 @@ import docker.errors
 from iarnet.errors import IarnetError
 from iarnet.models.provider import ProviderCapabilities, ProviderHealth
 from iarnet.providers.docker.devices import has_nvidia_runtime
-from iarnet.providers.docker.gateway_container import GatewayImage
+from iarnet.providers.docker.gateway_container import GatewayImage, has_real_host_network
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.network import ipam_gateway_address
 from iarnet.providers.docker.port_forwarding import can_dial_containers
@@ -81,6 +81,7 @@ def _detected_fields(
         freezing=info.get("CgroupDriver") != "none",
         gateway=gateway,
         tunnels=gateway,
+        overlays=has_real_host_network(info),
         firewall=("allow-app", "restrict-sources", "deny-egress") if gateway else (),
         lowest_port=lowest_port,
         port_forwarding=port_forwarding,

@@ -50,13 +50,17 @@ class GatewayImage:
     retired: bool = False
 
     def is_supported_by(self, info: dict[str, Any]) -> bool:
-        """Return whether the engine, described by `docker info`, can run this image on the real host network.
+        """Return whether the engine, described by `docker info`, can run this image on the real host network."""
+        return has_real_host_network(info) and (self.has_envoy or info["Architecture"] == platform.machine())
 
-        A rootless engine or one in a virtual machine can't: other machines don't reach its host network.
-        """
-        rootless = "name=rootless" in (info.get("SecurityOptions") or ())
-        is_server = info.get("OSType") == "linux" and info.get("OperatingSystem") != "Docker Desktop"
-        return is_server and not rootless and (self.has_envoy or info["Architecture"] == platform.machine())
+
+def has_real_host_network(info: dict[str, Any]) -> bool:
+    """Return whether other machines reach the host network of an engine, described by `docker info`.
+
+    They do not for a rootless engine or one in a virtual machine.
+    """
+    rootless = "name=rootless" in (info.get("SecurityOptions") or ())
+    return info.get("OSType") == "linux" and info.get("OperatingSystem") != "Docker Desktop" and not rootless
 
 
 class GatewayContainer:

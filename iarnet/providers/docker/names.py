@@ -33,6 +33,14 @@ class DockerNames:
         """Return the name of the short-lived container that limits an instance's bandwidth."""
         return f"iarnet-bandwidth.{self.owner}.{instance}"
 
+    def sandbox_container(self, instance: str) -> str:
+        """Return the name of the container that holds the network namespace of a gang's member."""
+        return f"iarnet-sandbox.{self.owner}.{instance}"
+
+    def overlay_container(self, instance: str) -> str:
+        """Return the name of the short-lived container that connects a sandbox to its gang's overlay."""
+        return f"iarnet-overlay.{self.owner}.{instance}"
+
     def volume(self, app: str, component: str, volume: str) -> str:
         """Return the usual name of a component's volume. `a-b` with `c` and `a` with `b-c` have the same one."""
         return f"iarnet-{app}-{component}-{volume}.{self.owner}"

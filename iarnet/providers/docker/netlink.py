@@ -96,13 +96,21 @@ class NetlinkClient:
         """Apply a change in the network namespace of a running container. See `apply_on_host`."""
         return await self._run_helper(helper, change, f"container:{container_id}")
 
+    async def create_in_container(self, helper: str, purpose: str, request: NetlinkRequest, container: str) -> None:
+        """Send a request from the host's network namespace that creates an interface in a running container's.
+
+        The request is split where the ID of a process in that container belongs. Raises as `apply_on_host` does.
+        """
+        change = NetlinkChange(purpose, "lo", [request], target_index=1)
+        await self._run_helper(helper, change, "host", pid_mode=f"container:{container}")
+
     async def remove_helper(self, helper: str) -> None:
         """Remove a helper container, which an interrupted call may have left."""
         await none_if_not_found(self._engine.call(lambda c: c.remove_container(helper, v=True, force=True)))
 
-    async def _run_helper(self, name: str, change: NetlinkChange, network: str) -> str:
-        await self._ensure_image(change.purpose)
-        id = await self._create_helper(name, self._build_container_config(change, network))
+    async def _run_helper(self, name: str, change: NetlinkChange, network: str, pid_mode: str = "") -> str:
+        await self.ensure_image(change.purpose)
+        id = await self._create_helper(name, self._build_container_config(change, network, pid_mode))
         try:
             await self._engine.call(lambda c: c.start(id))
             status = (await self._engine.query(lambda c: c.wait(id, timeout=_CONTAINER_TIMEOUT_S)))["StatusCode"]
@@ -137,7 +145,8 @@ class NetlinkClient:
                     await self.remove_helper(holder["Id"])
             await asyncio.sleep(_POLL_INTERVAL_S)
 
-    async def _ensure_image(self, purpose: str) -> None:
+    async def ensure_image(self, purpose: str) -> str:
+        """Pull the image with Perl if necessary, and return its name. Raises `ImageUnavailable`."""
         try:
             await self._images.ensure(self._image, None)
         except ImageUnavailable as error:
@@ -146,8 +155,9 @@ class NetlinkClient:
                 where=self._engine.connection.url,
                 hint=f"Load {self._image} into the engine, or set `gateway.image` to an image that it can pull.",
             ) from error
+        return self._image
 
-    def _build_container_config(self, change: NetlinkChange, network: str) -> dict[str, Any]:
+    def _build_container_config(self, change: NetlinkChange, network: str, pid_mode: str) -> dict[str, Any]:
         requests = [f"{each.before.hex()}:{each.after.hex()}" for each in change.requests]
         return {
             "Image": self._image,
@@ -165,6 +175,7 @@ class NetlinkClient:
             "Labels": {OWNER_LABEL: self._owner},
             "HostConfig": {
                 "NetworkMode": network,
+                "PidMode": pid_mode,
                 "UsernsMode": "host" if network == "host" else "",
                 "CapDrop": ["ALL"],
                 "CapAdd": ["NET_ADMIN"],

@@ -243,9 +243,13 @@ class DockerNetworks:
 
     def _choose_mtu(self, networks: Iterable[Mapping[str, Any]]) -> int:
         """Return the engine's `mtu`, which it applies only to its default bridge, or this machine's if less."""
-        options = next((each["Options"] for each in networks if each["Name"] == "bridge"), None) or {}
-        mtu = int(options.get(_MTU_OPTION, 0)) or _DEFAULT_MTU
+        mtu = read_mtu(next((each for each in networks if each["Name"] == "bridge"), {}))
         return min(mtu, find_default_route_mtu() or mtu) if self._engine.connection.local else mtu
+
+
+def read_mtu(network: Mapping[str, Any]) -> int:
+    """Return the MTU in bytes of a network, given as its `docker inspect` data."""
+    return int((network.get("Options") or {}).get(_MTU_OPTION, 0)) or _DEFAULT_MTU
 
 
 def ipam_gateway_address(pool: Mapping[str, str]) -> str:

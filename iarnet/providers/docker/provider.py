@@ -35,7 +35,7 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import is_volume_helper
-from iarnet.models.workload import is_task_app
+from iarnet.models.workload import TASK_INSTANCE_PREFIX, is_task_app
 from iarnet.models.written_files import FileQuery, FileScan, build_kept_name, is_kept_name
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
@@ -77,6 +77,7 @@ from iarnet.providers.docker.metadata_filter import MetadataFilters
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.netlink import NetlinkClient
 from iarnet.providers.docker.network import DockerNetworks
+from iarnet.providers.docker.overlay import GangOverlays
 from iarnet.providers.docker.pinned_images import PinnedImages
 from iarnet.providers.docker.port_forwarding import connect_container
 from iarnet.providers.docker.ports import HostPortChecker
@@ -195,6 +196,7 @@ class DockerProvider:
         self._egress = egress
         self._metadata_filters = MetadataFilters(self._engine, self._netlink, egress)
         self._bandwidth = BandwidthLimiter(self._engine, self._netlink, self._names)
+        self._overlays = GangOverlays(self._engine, self._netlink, self._bandwidth, self._names)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
         self._list_endpoints = list_endpoints
         self._addresses = AddressAllocator(self._engine, self._names, info.id, list_endpoints)
@@ -280,6 +282,8 @@ class DockerProvider:
             self._staged.discard(name)
             found = await self._inspect_container(name)
             if found is None:
+                if name.startswith(TASK_INSTANCE_PREFIX):  # someone else may have removed only the member of a gang
+                    await self._overlays.remove(name)
                 return False
             app = self._require_managed_labels(name, found)[APP_LABEL]
             if not is_kept_name(name):
@@ -402,6 +406,7 @@ class DockerProvider:
             if await self._inspect_container(kept := build_kept_name(id)) is None:
                 found, _ = await self._stop_fenced(name, epoch)
                 await self._bandwidth.forget(found)
+                await self._overlays.forget(found)
                 await self._engine.call(lambda c: c.rename(found["Id"], self._names.container(kept)))
 
     async def _stop_fenced(self, name: str, epoch: int) -> tuple[dict[str, Any], bool]:
@@ -434,7 +439,8 @@ class DockerProvider:
         found = await self._inspect_container(name)
         if not (found and self._is_managed(found)):
             return None
-        return await self._devices.add_problem(instance_from_container(found, self.info.id))
+        instance = await self._overlays.observe(found, instance_from_container(found, self.info.id))
+        return await self._devices.add_problem(instance)
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
         """List the owner's instance containers, except misnamed ones."""
@@ -770,6 +776,9 @@ class DockerProvider:
         if spec.task_files:
             inputs = self._staged.require(spec.name)
             await self._slow_engine.call(lambda c: task_files.copy_inputs(c, id, inputs))
+        if spec.gang and spec.gang.endpoints:
+            network = await self.ensure_network(spec.app, 1, spec.network_size, spec.network_project)
+            await self._overlays.connect(spec, spec.gang, dict(enumerate(network.addresses)))
         async with self._start_slots:
             await self._fence.admit(spec.app, spec.epoch)
             # Copy the files before every start: the process that created the container may have died before copying
@@ -837,6 +846,7 @@ class DockerProvider:
         if found is None:
             return
         await self._bandwidth.forget(found)
+        await self._overlays.forget(found)
         # `v` removes all anonymous volumes. The requested ones hold copies of configuration and secret files, but any
         # other may hold data.
         only_files = not has_implicit_volumes(found)

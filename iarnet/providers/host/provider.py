@@ -52,6 +52,7 @@ HOST_CAPABILITIES = ProviderCapabilities(
     publish_ports=False,
     image_store=False,
     app_networks=False,
+    overlays=False,
     exec=False,
     port_inspection=False,
     container_options=("stop_grace_period_s",),

@@ -22,6 +22,7 @@ from iarnet.providers.kubernetes.controllers import (
     build_scale_patch,
     read_identity,
 )
+from iarnet.providers.kubernetes.gang_service import build_member_service
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object, get_kind
 from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL, CREDENTIAL_ANNOTATION
@@ -96,7 +97,7 @@ async def create_workload(
 async def write_pod_data(
     cluster: Cluster, workload: Workload, spec: InstanceSpec, image: PodImage, secrets: SecretReader
 ) -> None:
-    """Write the Secret and the ConfigMap that an instance's pod refers to, and the NetworkPolicy of a task."""
+    """Write the Secret and the ConfigMap that an instance's pod refers to, and a task's NetworkPolicy and Service."""
     data = await _resolve_data(cluster, spec, image, secrets)
     metadata = build_dependent_metadata(workload.controller)
     if data.secret:
@@ -107,6 +108,9 @@ async def write_pod_data(
         await cluster.apply_owned(data.build_config_map(metadata))
     if is_task_app(spec.app):  # The policies of its component select the run of a job.
         await cluster.apply_owned(build_task_policy(metadata, spec, cluster.names, cluster.default_egress))
+    if spec.gang:
+        selector = cluster.names.selector(spec.app, instance=spec.name)
+        await cluster.apply_owned(build_member_service(metadata, spec.gang, selector))
     fault_injection.crash_if_fault_armed("kubernetes.secret.applied")
 
 

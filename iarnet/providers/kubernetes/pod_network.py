@@ -44,6 +44,7 @@ def add_pod_networking(
     container = pod["containers"][0]
     # Service links such as REDIS_PORT=tcp://10.0.0.5:6379 would replace the defaults that applications expect.
     pod["enableServiceLinks"] = False
+    pod |= {"hostname": spec.gang.host} if spec.gang else {}
     _add_host_names(template, _resolve_host_names(spec, own), names.controller(spec.name))
     for variable in container.get("env", ()):
         if f"//{PENDING_PUBLIC_HOST}:" in variable.get("value", ""):

@@ -73,6 +73,7 @@ CAPABILITIES = ProviderCapabilities(
     disk_limit="native",
     task_files=True,
     app_networks=False,
+    overlays=False,
     port_inspection=False,
     port_forwarding=True,
     self_healing=True,

@@ -5,6 +5,7 @@ Planning looks only at the best provider. The others are ranked here, by booking
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 from iarnet.models.devices import GPU, WHOLE_DEVICE_MILLIS, Device
 from iarnet.models.explanation import DeviceOption, PlacementDecision
@@ -15,6 +16,7 @@ from iarnet.models.task_queue import QueueSnapshot
 from iarnet.scheduling.placement.devices import DeviceAllocator
 from iarnet.scheduling.placement.placer import Placer
 from iarnet.scheduling.placement.provider_ranks import Ranking
+from iarnet.scheduling.queue.gang_zones import GangZones
 from iarnet.scheduling.queue.task_queue import (
     QueueDecision,
     assume_peer_limit,
@@ -64,14 +66,19 @@ class PassReplay:
         for provider_id in decision.held:
             self._holders.setdefault(provider_id, decision.task_id)
 
-    def rank(self, task: Task) -> Ranking:
-        """Rank all providers for a task. Those that the queue withholds from it count as rejected."""
-        return _withhold(self.placer.rank(build_queued_demand(task, self._snapshot)), self._list_withheld(task))
+    def rank(self, task: Task, anchor: str = "") -> Ranking:
+        """Rank all providers for a task. Those that the queue withholds from it count as rejected.
+
+        So do those that cannot share its gang with the provider `anchor`.
+        """
+        return _withhold(
+            self.placer.rank(build_queued_demand(task, self._snapshot)), self._list_withheld(task, anchor)
+        )
 
     def explain_choice(self, decision: QueueDecision) -> PlacementDecision:
         """Explain the next decision, which starts a task."""
         task, chosen = self._tasks[decision.task_id], decision.provider_id
-        demand, withheld = build_queued_demand(task, self._snapshot), self._list_withheld(task)
+        demand, withheld = build_queued_demand(task, self._snapshot), self._list_withheld(task, chosen)
         withheld.pop(chosen, None)
         best: list[str] = []
         while len(best) < MAX_STORED_PROVIDERS and (id := self.placer.choose(demand, frozenset((*withheld, *best)))):
@@ -95,7 +102,13 @@ class PassReplay:
             device_options=_list_device_options(demand, self._devices[chosen], self.placer.get_state(chosen)),
         )
 
-    def _list_withheld(self, task: Task) -> dict[str, ProviderRejection]:
+    @cached_property
+    def _zones(self) -> GangZones:
+        return GangZones(self._snapshot.providers, self._snapshot.routes)
+
+    def _list_withheld(self, task: Task, anchor: str) -> dict[str, ProviderRejection]:
+        outside = self._zones.explain_outside(anchor) if task.gang and anchor else {}
+        separated = (ProviderRejection(provider_id=id, filter="network", reason=text) for id, text in outside.items())
         held = (
             ProviderRejection(
                 provider_id=id, filter="queue", reason=f"kept for {holder}, which is ahead in the queue"
@@ -107,7 +120,7 @@ class PassReplay:
             for each in self._snapshot.refusals
             if each.covers(task.spec)
         )
-        return {rejection.provider_id: rejection for rejection in (*held, *refused)}
+        return {rejection.provider_id: rejection for rejection in (*held, *refused, *separated)}
 
 
 def _withhold(ranking: Ranking, withheld: Mapping[str, ProviderRejection]) -> Ranking:

@@ -32,6 +32,7 @@ from iarnet.models.task import (
 )
 from iarnet.models.task_volumes import HostMount
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, name_task_image_app
+from iarnet.scheduling.queue.gang_members import build_gang_network, build_gang_variables
 from iarnet.secrets.base import qualify_secret_name
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
@@ -243,7 +244,7 @@ def build_task_lease(task: Task) -> Lease:
 
 def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSpec:
     """Return the instance of the task's last attempt. `network_size` is the most tasks that may run beside it."""
-    spec, attempt = task.spec, task.attempts[-1]
+    spec, attempt, gang = task.spec, task.attempts[-1], build_gang_network(task)
     env = {
         "IARNET_TASK_ID": task.id,
         "IARNET_TASK_ATTEMPT": str(attempt.number),
@@ -251,8 +252,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         "IARNET_TASK_COUNT": str(spec.count),
         # Python would otherwise hold its output back until 8 KiB have accumulated.
         **({} if spec.type == "vm" else {"PYTHONUNBUFFERED": "1"}),
-        **_build_gang_variables(task),
         **_build_checkpoint_variable(task),
+        **build_gang_variables(task, gang),
     } | spec.env
     return InstanceSpec(
         name=attempt.instance,
@@ -285,7 +286,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         network_size=network_size,
         task_files=spec.uses_files,
         allocation=build_allocation_name(spec.allocation) if spec.allocation else None,
-        aliases=(_build_host_name(task.id),) if task.gang and spec.type == "container" else (),
+        aliases=(gang.host,) if gang else (),
+        gang=gang,
         priority=spec.priority,
         preemptible=spec.preemptible,
         is_claim=task.kind == "claim",
@@ -330,18 +332,3 @@ def _list_volume_mounts(task: Task) -> tuple[SharedMount, ...]:
         for each in task.spec.volumes
         if each.name
     )
-
-
-def _build_gang_variables(task: Task) -> dict[str, str]:
-    if not task.gang:
-        return {}
-    return {
-        "IARNET_GANG_RANK": str(task.index),
-        "IARNET_GANG_SIZE": str(len(task.gang)),
-        "IARNET_GANG_PROVIDERS": ",".join(task.attempts[-1].gang_providers),
-        "IARNET_GANG_HOSTS": ",".join(map(_build_host_name, task.gang)),
-    }
-
-
-def _build_host_name(task_id: str) -> str:
-    return f"task-{task_id}"

@@ -1,7 +1,7 @@
 """The discipline of the task queue: which tasks start now, where, and why the others wait (decision 0140)."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from functools import cached_property
 from typing import NamedTuple
 
@@ -27,6 +27,7 @@ from iarnet.scheduling.placement.placer import Booking, Placer
 from iarnet.scheduling.placement.provider_ranks import Ranking, rank_providers
 from iarnet.scheduling.placement.volumes import find_volume_obstacle, list_preferred_data
 from iarnet.scheduling.queue.fair_share import FairOrder, QuotaGate, group_units
+from iarnet.scheduling.queue.gang_zones import GangZones
 from iarnet.scheduling.queue.preemption import PreemptionPlanner
 
 _EXPLAINED_PROVIDERS = 3
@@ -44,6 +45,7 @@ class QueueDecision(NamedTuple):
         owners: The peers' providers whose owners are to be asked to preempt for it, in this order.
         awaits_quota: It waits for its project's quota, so the providers have not been looked at.
         is_preempting: Work that is being preempted makes room for it.
+        anchor: For a gang that waits, a provider of the zone in which the most members fit.
     """
 
     task_id: str
@@ -55,6 +57,7 @@ class QueueDecision(NamedTuple):
     held: frozenset[str] = frozenset()
     awaits_quota: bool = False
     is_preempting: bool = False
+    anchor: str = ""
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -147,7 +150,7 @@ class _QueuePlanner:
         self._slots = snapshot.max_concurrent - sum(task.needs_slot for task in snapshot.active)
         self._bookings: dict[str, Booking] = {}
         self._demands: dict[tuple[str, str, bool, bool], tuple[PlacementDemand, str]] = {}
-        self._reasons: dict[tuple[str, int, str], str] = {}
+        self._reasons: dict[tuple[str, int, str], tuple[str, str]] = {}
         # Later tasks start on neither of these, but may preempt where an earlier one has been promised room.
         self._held: set[str] = set()
         self._promised: set[str] = set()
@@ -176,7 +179,8 @@ class _QueuePlanner:
         # Free capacity and a project's priorities only shrink during a pass, so a misfit needs no second look.
         key = (shape, len(members), task.project)
         if key in self._reasons and task.id not in self._snapshot.nominations:
-            return QueueDecision(task.id, reason=self._reasons[key])
+            reason, anchor = self._reasons[key]
+            return QueueDecision(task.id, reason=reason, anchor=anchor)
         decision = self._start(members, demand) or self._preempt(members, demand)
         if decision is None:
             return self._wait(members, demand, key)
@@ -205,6 +209,10 @@ class _QueuePlanner:
         """The states without running tasks. A peer keeps its last reported share: others may hold the rest."""
         return {s.info.id: _without_tasks(s, self._pools[s.info.id], self._snapshot) for s in self._usable}
 
+    @cached_property
+    def _zones(self) -> GangZones:
+        return GangZones(self._usable, self._snapshot.routes)
+
     def _find_queue_obstacle(self, members: Sequence[Task]) -> str:
         limit, size = self._snapshot.max_concurrent, len(members)
         if size < len(members[0].gang):
@@ -221,20 +229,38 @@ class _QueuePlanner:
         """Book a provider for every member, or for none."""
         # While a peer is asked, another task could take what the victims free.
         closed = self._held | self._promised | (self._peers if self._preemptions.has_victims(members[0]) else set())
-        bookings: dict[str, Booking] = {}
-        counts: dict[str, int] = {}
+        # Spreading is impossible on a provider that is alone in its zone.
+        is_spread = members[0].gang and demand.constraints.spread
+        for excluded in (closed | self._zones.list_isolated(), closed) if is_spread else (closed,):
+            for bookings in self._try_zones(members, demand, excluded):
+                if len(bookings) == len(members):
+                    self._bookings |= {task.id: each for task, each in zip(members, bookings, strict=True)}
+                    return QueueDecision(members[0].id)
+        return None
+
+    def _try_zones(
+        self, members: Sequence[Task], demand: PlacementDemand, closed: Set[str]
+    ) -> Iterator[list[Booking]]:
+        """Book as many members as fit in each zone, the best one first. They are released before the next one."""
+        while bookings := self._book(members, demand, closed):
+            yield bookings
+            for each in bookings:
+                self._placer.release(each)
+            closed = closed | self._zones.list_inside(bookings[0].provider_id)
+
+    def _book(self, members: Sequence[Task], demand: PlacementDemand, closed: Set[str]) -> list[Booking]:
+        """Book members in the zone of the first one's provider, until one does not fit."""
+        bookings, counts = list[Booking](), Counter[str]()
         for task in members:
             excluded = frozenset((*closed, *self._list_refusals(task, counts)))
             if not (booking := self._placer.place(demand, excluded, name=task.id)):
-                for each in bookings.values():
-                    self._placer.release(each)
-                return None
+                break
             if task.gang:  # a move could exceed what an owner has room for
                 booking.excluded = None
-            bookings[task.id] = booking
-            counts[booking.provider_id] = counts.get(booking.provider_id, 0) + 1
-        self._bookings |= bookings
-        return QueueDecision(members[0].id)
+                closed = closed if bookings else closed | self._zones.list_outside(booking.provider_id)
+            bookings.append(booking)
+            counts[booking.provider_id] += 1
+        return bookings
 
     def _preempt(self, members: Sequence[Task], demand: PlacementDemand) -> QueueDecision | None:
         """Make room on this node's providers, unless an owner is already making room."""
@@ -243,7 +269,12 @@ class _QueuePlanner:
         if peer in self._peers - self._held and self._may_ask(task, peer):
             self._promised.add(peer)
             return QueueDecision(task.id, reason=_describe_preemption([peer]), owners=(peer,), held=frozenset([peer]))
-        if not (plan := self._preemptions.plan(members, demand, {*self._held, *self._list_refusals(task)})):
+        closed, own = {*self._held, *self._list_refusals(task)}, (s for s in self._usable if not s.info.node_id)
+        zones = (
+            (self._zones.list_outside(zone[0].info.id) for zone in self._zones.split(own)) if task.gang else [set()]
+        )
+        plans = (self._preemptions.plan(members, demand, closed | outside) for outside in zones)
+        if not (plan := next(filter(None, plans), None)):
             return None
         awaited = self._add_siblings(plan.provider_ids)
         self._promised |= awaited
@@ -252,15 +283,15 @@ class _QueuePlanner:
 
     def _wait(self, members: Sequence[Task], demand: PlacementDemand, key: tuple[str, int, str]) -> QueueDecision:
         task, ranking, closed = members[0], self._placer.rank(demand), self._held | self._promised
-        future = self._find_future_providers(demand, len(members))
+        future, anchor = self._find_future_providers(demand, len(members)), ""
         if future and future <= closed:
             reason = self._behind_others
         elif task.gang:
-            reason = self._explain_gang_wait(members, demand)
+            reason, anchor = self._explain_gang_wait(members, demand)
         else:
             reason = _explain_wait(ranking, self._list_refusals(task))
         growth = describe_pool_growth(self._snapshot.pools, demand, self._snapshot.context.location.region)
-        self._reasons[key] = (self._behind_others if future else reason) + growth
+        self._reasons[key] = (self._behind_others if future else reason) + growth, anchor
         self._held |= future
         if future:
             self.order.charge(members)
@@ -269,7 +300,9 @@ class _QueuePlanner:
         owners = tuple(id for id in peers if self._may_ask(task, id))
         owners = owners if owners and self._quotas.allow_request(members) else ()
         awaited = future - self._open_to_borrowers
-        return QueueDecision(task.id, reason=reason + growth, awaited=awaited, owners=owners, held=future)
+        return QueueDecision(
+            task.id, reason=reason + growth, awaited=awaited, owners=owners, held=future, anchor=anchor
+        )
 
     def _may_ask(self, task: Task, peer: str) -> bool:
         """Return whether an owner, which knows no projects, could choose only victims that the task outranks."""
@@ -282,25 +315,27 @@ class _QueuePlanner:
             for id, state in self._drained.items()
             if not (find_provider_rejection([demand], state) or self._placer.is_avoided(demand, id))
         ]
-        future = self._add_siblings(state.info.id for state in fitting)
-        if size > 1 and _count_placeable(demand, [s for s in fitting if not s.info.node_id], size) < size:
-            if _count_placeable(demand, fitting, size) < size:
-                return frozenset()
+        if size == 1:
+            return self._add_siblings(state.info.id for state in fitting)
+        zones = [zone for zone in self._zones.split(fitting) if _count_placeable(demand, zone, size) == size]
+        future = self._add_siblings(state.info.id for zone in zones for state in zone)
+        if all(_count_placeable(demand, [s for s in zone if not s.info.node_id], size) < size for zone in zones):
             # Otherwise two nodes could refuse each other's gangs forever (decision 0160).
             self._open_to_borrowers |= future
         return future
 
-    def _explain_gang_wait(self, members: Sequence[Task], demand: PlacementDemand) -> str:
-        """Place as many members as possible, and say what hinders the next one."""
-        bookings, counts, closed = list[Booking](), Counter[str](), self._held | self._promised
-        for task in members:
-            if booking := self._placer.place(demand, frozenset((*closed, *self._list_refusals(task, counts)))):
-                bookings.append(booking)
-                counts[booking.provider_id] += 1
-        obstacle = _explain_wait(self._placer.rank(demand), self._list_refusals(members[0], counts))
+    def _explain_gang_wait(self, members: Sequence[Task], demand: PlacementDemand) -> tuple[str, str]:
+        """Place as many members as possible. Return what hinders the next one, and the first one's provider."""
+        closed = self._held | self._promised
+        tried = [(len(each), each[0].provider_id) for each in self._try_zones(members, demand, closed)]
+        _, anchor = max(tried, key=lambda each: each[0], default=(0, ""))
+        separated = self._zones.explain_outside(anchor) if anchor else {}
+        bookings = self._book(members, demand, closed | separated.keys())
+        refusals = self._list_refusals(members[0], Counter(each.provider_id for each in bookings))
+        obstacle = _explain_wait(self._placer.rank(demand), refusals | separated)
         for each in bookings:
             self._placer.release(each)
-        return f"{obstacle} Its gang starts as a whole, and {len(bookings)} of {len(members)} members fit."
+        return f"{obstacle} Its gang starts as a whole, and {len(bookings)} of {len(members)} members fit.", anchor
 
     def _list_refusals(self, task: Task, placed: Mapping[str, int] | None = None) -> dict[str, str]:
         """Return the reasons of the providers that refuse a task beside the `placed` members of its gang."""
@@ -356,13 +391,8 @@ def require_possible_fit(
         _make_idle(assume_peer_limit(without_cordon(s))) for s in providers if is_job or not s.info.adopted_origin_id
     ]
     ranking = rank_providers([demand], idle)
-    if ranking.scores and spec.gang and (count := _count_placeable(demand, idle, spec.count)) < spec.count:
-        raise InsufficientCapacity(
-            f"The gang can never fit. Even when they are idle, the providers have room for {count} of its "
-            f"{spec.count} members.",
-            where="count",
-            hint="Use fewer or smaller members, or add a provider.",
-        )
+    if ranking.scores and spec.gang:
+        _require_gang_fit(demand, idle, spec.count)
     if ranking.scores:
         return
     subject = f"{kind.capitalize()} {spec.name}" if spec.name else f"The {kind}"
@@ -380,6 +410,18 @@ def require_possible_fit(
         where="placement",
         hint=f"Change the {kind}, or add a provider. See `iarnet providers ls` and `iarnet doctor`.",
     )
+
+
+def _require_gang_fit(demand: PlacementDemand, idle: Sequence[ProviderState], size: int) -> None:
+    counts = [_count_placeable(demand, zone, size) for zone in GangZones(idle).split(idle)]
+    if max(counts) < size:
+        subject = "the providers that can reach each other" if sum(counts) > max(counts) else "the providers"
+        raise InsufficientCapacity(
+            f"The gang can never fit. Even when they are idle, {subject} have room for {max(counts)} of its "
+            f"{size} members.",
+            where="count",
+            hint="Use fewer or smaller members, or add a provider.",
+        )
 
 
 def _sum_capacity(states: Iterable[ProviderState]) -> Resources:

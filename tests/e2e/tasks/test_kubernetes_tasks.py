@@ -103,6 +103,19 @@ def test_tasks_end_in_a_clear_state_and_are_held_to_their_limits(site: Site) -> 
         assert not any("unable to retrieve" in line for line in read_output(site.node, id))
 
 
+def test_members_of_a_gang_reach_each_other_by_name(site: Site) -> None:
+    serve = 'mkdir /www; echo "$RANK of $WORLD_SIZE" > /www/n; httpd -p "$(hostname -i):4100$RANK" -h /www'
+    other = 'host=$MASTER_ADDR; [ "$RANK" = 0 ] && host=${IARNET_GANG_HOSTS#*,}'
+    fetch = 'until wget -qO- "http://$host:4100$((1 - RANK))/n"; do sleep 1; done'
+    ids = submit(
+        site.node, describe_script(f"{serve}; {other}; {fetch}; {_WAIT}", resources=_SMALL, count=2, gang=True)
+    )
+    for id, expected in zip(ids, ("1 of 2", "0 of 2"), strict=True):
+        wait_for_output(site.node, id, expected)
+    site.node.ok("tasks", "stop", ids[0])
+    until(lambda: not any(site.list_objects(id, "services") for id in ids), "their Services are deleted")
+
+
 def test_files_pass_in_and_out(site: Site) -> None:
     node, content, path = site.node, os.urandom(3 * MIB), f"{'long' * 40}/数据"
     data = upload(node, pack_files({path: content}), "type=directory").json()

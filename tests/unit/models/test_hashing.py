@@ -31,6 +31,7 @@ NOT_HASHED = {
     BuildSpec: {"is_custom"},
     InstanceSpec: {
         "name",
+        "gang",  # follows from the attempt, which the name identifies
         "owner",
         "revision",
         "epoch",

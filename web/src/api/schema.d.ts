@@ -6486,6 +6486,7 @@ export interface components {
              *       "native_services": false,
              *       "cert_manager": false,
              *       "tunnels": false,
+             *       "overlays": true,
              *       "firewall": [],
              *       "self_healing": false,
              *       "builds": false,
@@ -13827,6 +13828,32 @@ export interface components {
             host_ip: string | null;
         };
         /**
+         * GangNetwork
+         * @description How one member reaches the others.
+         *
+         *     Attributes:
+         *         hosts: The host name of each member, by rank.
+         *         rank: The member's own.
+         *         endpoints: The address of each member's machine, by rank. Empty if all are on one provider.
+         *         key: Equal for the members of one attempt. The identifiers of their overlay are derived from it.
+         */
+        GangNetwork: {
+            /** Hosts */
+            hosts: string[];
+            /** Rank */
+            rank: number;
+            /**
+             * Endpoints
+             * @default []
+             */
+            endpoints: string[];
+            /**
+             * Key
+             * @default
+             */
+            key: string;
+        };
+        /**
          * GitSource
          * @description A Git repository and the part of it to deploy.
          *
@@ -14299,6 +14326,7 @@ export interface components {
          *     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
          *     `storage_stop` says why it was killed to keep its disk from filling up. Only a user starts it again.
          *     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
+         *     `unreached_ranks`, which only `inspect` reports, are the members of its gang's overlay that have never answered.
          *     `preemption` says for which work the owner of a peer's provider stops it.
          *     `notes` are for the user, and only the result of deploying the instance has any.
          *     `memory_limit_bytes` and `cpu_limit_millis` are the limits that its provider enforces, or 0 if not reported.
@@ -14383,6 +14411,11 @@ export interface components {
              * @default
              */
             device_problem: string;
+            /**
+             * Unreached Ranks
+             * @default []
+             */
+            unreached_ranks: number[];
             /** Exit Code */
             exit_code: number | null;
             /**
@@ -14462,7 +14495,7 @@ export interface components {
          *     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
          *     registry credential, and the network of a task. `mounts` are the volumes of resources or their copies, and
          *     `host_mounts` the offered directories of the provider's machine. `image_app` is the application that built
-         *     `image`, if that is not `app`.
+         *     `image`, if that is not `app`. `gang` connects a task to the other members of its gang.
          *     `image_pin` identifies the content of `image`, whose tag may have moved since.
          *     With `memory_burst`, the ledger grants it `memory_headroom_bytes` above its reservation, as it grants `devices`.
          */
@@ -14634,6 +14667,7 @@ export interface components {
              * @default false
              */
             singleton: boolean;
+            gang: components["schemas"]["GangNetwork"] | null;
             /**
              * Workload
              * @default container
@@ -17700,6 +17734,7 @@ export interface components {
          *         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
          *         cert_manager: With `native_services`, the platform obtains the ACME certificates of domains.
          *         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+         *         overlays: Its containers can share a gang with those of other providers.
          *         firewall: The kinds of firewall rule that it enforces. Without `native_services`, it then implements
          *             `NetworkLookup` and, for `deny-egress`, `EgressControl`.
          *         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
@@ -17829,6 +17864,11 @@ export interface components {
              * @default false
              */
             tunnels: boolean;
+            /**
+             * Overlays
+             * @default true
+             */
+            overlays: boolean;
             /**
              * Firewall
              * @default []
@@ -18111,6 +18151,7 @@ export interface components {
              *       "native_services": false,
              *       "cert_manager": false,
              *       "tunnels": false,
+             *       "overlays": true,
              *       "firewall": [],
              *       "self_healing": false,
              *       "builds": false,
@@ -22248,7 +22289,8 @@ export interface components {
          *     without it has not run. `ports` are published on the provider's host while the attempt runs.
          *     `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
          *     `preemption` and `failed_member`, the ID of another member of its gang,
-         *     say why it has to stop early. `gang_providers` has the provider of each member, by rank.
+         *     say why it has to stop early. `gang_providers` has the provider of each member, by rank. If these differ,
+         *     `gang_addresses` has the IPv4 addresses between which a gang of containers sends its traffic.
          *     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
          *     `volume_copies` has the key of the cached copy that it mounts in place of a named volume, by name.
          */
@@ -22328,6 +22370,11 @@ export interface components {
             volume_copies: {
                 [key: string]: string;
             };
+            /**
+             * Gang Addresses
+             * @default []
+             */
+            gang_addresses: string[];
         };
         /**
          * TaskBuild
