@@ -11,7 +11,11 @@ import pytest
 from iarnet.errors import InsufficientCapacity, InvalidInput, RefNotFound
 from iarnet.models.resources import MIB
 from iarnet.models.source import GitSource
+from iarnet.models.task import TaskSpec
+from iarnet.models.task_source import TaskBuild, TaskSource
 from iarnet.models.upload import Upload
+from iarnet.scheduling.queue.task_graph import expand_submission
+from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.sources.generated_commits import build_commit_objects, describe_file
 from iarnet.sources.git import GitSourceStore
 from iarnet.sources.uploads import read_blob_chunks
@@ -73,6 +77,21 @@ async def test_only_unused_uploads_and_blobs_expire(store: SqlStore, clock: Manu
     await send(store, versions[3])
     assert [await store.uploads.delete_unused(dry_run=each) for each in (True, False, False)] == [1, 1, 0]
     assert [len(await store.uploads.list_missing("default", describe(each))) for each in versions] == [0, 0, 1, 0]
+
+
+async def test_uploads_of_unfinished_tasks_and_of_the_newest_one_are_kept(
+    store: SqlStore, clock: ManualClock
+) -> None:
+    versions = [{"train.py": name} for name in (b"waiting", b"superseded", b"newest")]
+    commits = [(await send(store, files)).ref for files in versions]
+    specs = [TaskSpec(source=TaskSource(url="upload:exp", ref=commit)) for commit in commits]
+    rows = zip(expand_submission(specs, "key", "me", clock()), commits, strict=True)
+    _, *ended = await store.tasks.submit([row.model_copy(update={"build": TaskBuild(commit=c)}) for row, c in rows])
+    for task in ended:
+        await store.tasks.update(task.id, lambda current: request_stop(current, clock()))
+    clock.advance(7200)
+    assert await store.uploads.delete_unused() == 1
+    assert [len(await store.uploads.list_missing("default", describe(each))) for each in versions] == [0, 1, 0]
 
 
 @pytest.mark.parametrize("content", [b"forged", b"hones", b"honest and more"])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.cli.directory_files import list_directory_files, read_link
+from iarnet.cli.directory_files import list_directory_files, mark_output_directory, read_link
 
 
 def write(root: Path, files: dict[str, str]) -> None:
@@ -65,3 +65,13 @@ def test_patterns_mean_the_same_as_in_git(tmp_path: Path, patterns: str) -> None
     subprocess.run(["git", "init", "-q", tmp_path], check=True)
     listing = ["git", "ls-files", "--others", "--exclude-per-directory=.gitignore"]
     assert found == subprocess.check_output(listing, cwd=tmp_path, text=True).split()
+
+
+def test_outputs_of_tasks_are_ignored_unless_they_are_asked_for(tmp_path: Path) -> None:
+    write(tmp_path, {"exp/train.py": "", "exp/runs/a/model": ""})
+    root = tmp_path / "exp"
+    for directory in (root / "runs" / "a", root, tmp_path / "elsewhere"):
+        mark_output_directory(directory, root)
+    assert (list_directory_files(root, {}).ignored, (tmp_path / "elsewhere").exists()) == (["runs/a/"], False)
+    write(root, {".iarnetignore": "!runs/a/"})
+    assert "runs/a/model" in [file.path for file in list_directory_files(root, {}).files]
