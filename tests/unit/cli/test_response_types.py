@@ -19,6 +19,7 @@ OPTIONAL_KEYS = {
     "analyze.py": {"compose_files", "env", "secret_env"},
     "backup_policies.py": {"target"},
     "env.py": {"inherited"},
+    "task_sources.py": {"image", "source", "type"},
     "tasks.py": {"outputs"},
     "top.py": {"task_id"},
 }
