@@ -68,7 +68,7 @@ class TaskAttempts:
             while result.next_step:
                 result = await self._run_step(task_id, node, result.next_step)
             workflow.set_current_details(f"The task is {result.state}.")
-            if result.is_finished:
+            if result.is_finished and not self._node:  # a claim can be started while its home is being copied
                 return result
             attempts += 1
         return None

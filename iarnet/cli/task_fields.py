@@ -29,6 +29,7 @@ QUANTITIES: dict[str, tuple[tuple[str, ...], Callable[[str], float]]] = {
     "shm_size": (("shm_bytes",), parse_size_with_unit),
     "timeout": (("timeout_s",), parse_duration),
     "stop_grace_period": (("stop_grace_period_s",), parse_duration),
+    "checkpoint_interval": (("checkpoint_interval_s",), parse_duration),
 }
 """The path in the spec and the parser of each quantity, by its name as an option and in a task file."""
 

@@ -28,7 +28,7 @@ _SPEC_KEYS = (TaskSpec.model_fields.keys() - {path[0] for path in _QUANTITY_NAME
 # Scalars below these keys are taken as written, so that `[sleep, 010]` and `DEBUG: true` need no quotes.
 _TEXT_KEYS = {
     *("name", "image", "command", "entrypoint", "env", "secrets", "user"),
-    *("depends_on", "placement", "allocation"),
+    *("depends_on", "placement", "allocation", "checkpoint_target"),
 }
 
 

@@ -28,6 +28,7 @@ class TaskPrinter:
         self._prefixes = {task.id: f"{format_task_label(task)} | " if tasks[1:] else "" for task in tasks}
         self._offsets = dict.fromkeys(self.tasks, after)
         self._reported_attempts: set[tuple[str, int]] = set()
+        self._reported_notes: set[tuple[str, int, str]] = set()
         self._message = ""
         self._progress_of: str | None = None
 
@@ -74,6 +75,11 @@ class TaskPrinter:
                 self._reported_attempts.add((task.id, attempt.number))
                 note = f"{prefix}Attempt {attempt.number} of {task.spec.retries + 1}: {attempt.error.message}"
                 self._output.print_note(note, style="yellow")
+        notes = [(each.number, each.volume_note) for each in task.attempts if each.started_at]
+        for number, note in (*notes, (0, task.own_volume.copy_problem if task.own_volume else "")):
+            if note and (task.id, number, note) not in self._reported_notes:
+                self._reported_notes.add((task.id, number, note))
+                self._output.print_note(prefix + (f"Attempt {number}: {note}" if number else note), style="yellow")
         if ports := format_ports(task):
             self._output.print_note(f"{prefix}Published ports: {ports}")
         # The elements of an array wait for the same reason, which is printed once.

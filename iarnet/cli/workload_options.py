@@ -73,6 +73,13 @@ class WorkloadOptions:
     stop_grace_period: Annotated[
         _Text, typer.Option(metavar="DURATION", help="Time between SIGTERM and SIGKILL.")
     ] = None
+    checkpoint_target: Annotated[
+        _Text,
+        typer.Option(metavar="NAME", help="Copy IARNET_CHECKPOINT_DIR, or a claim's home, to this backup target."),
+    ] = None
+    checkpoint_interval: Annotated[
+        _Text, typer.Option(metavar="DURATION", help="Time between two copies. Defaults to 10m.")
+    ] = None
     priority: Annotated[
         int | None, typer.Option(metavar="N", help="Higher starts first, and preempts lower. Defaults to 0.")
     ] = None
@@ -137,6 +144,8 @@ class WorkloadOptions:
             parse_quantity_options(stop_grace_period=self.stop_grace_period, gpu_memory=self.gpu_memory),
             parse_quantity_options(bandwidth=self.bandwidth, shm_size=self.shm_size),
             {"pids_limit": self.pids_limit, "options": _parse_ulimits(self.ulimits)},
+            parse_quantity_options(checkpoint_interval=self.checkpoint_interval),
+            {"checkpoint_target": self.checkpoint_target},
             {"devices": devices if any(devices.values()) else None},
         )
 

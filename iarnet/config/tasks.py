@@ -117,12 +117,12 @@ class TaskSettings(Value):
         alias="retention",
         description="time after which a finished task is removed with its log and files",
     )
-    claim_failover_delay_s: Seconds = Field(
+    failover_delay_s: Seconds = Field(
         default=60.0,
         ge=0,
         le=86400,
-        alias="claim_failover_delay",
-        description="time for which a provider must be unreachable before the claims on it move",
+        alias="failover_delay",
+        description="time for which a provider must be unreachable before claims, and tasks with retries, leave it",
     )
     process: ProcessTaskSettings = ProcessTaskSettings()
     vm: VmTaskSettings = VmTaskSettings()

@@ -7,6 +7,7 @@ from pydantic import Field, model_validator
 from iarnet.models.base import Timestamp, Value, WorkflowRequest
 from iarnet.models.claim_state import ClaimEndpoint, ClaimOptions
 from iarnet.models.devices import DeviceGrant
+from iarnet.models.own_volume import OwnVolume
 from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.task import TaskAttempt, TaskError, TaskId, TaskSpec
 
@@ -17,6 +18,7 @@ CONTAINER_FIELDS = frozenset(
     {"name", "image", "command", "entrypoint", "env", "secrets", "working_dir", "user", "stop_grace_period_s"}
     | {"source", "shm_bytes", "pids_limit", "options", "volumes"}
     | {"resources", "devices", "placement", "priority", "preemptible", "allocation"}
+    | {"checkpoint_target", "checkpoint_interval_s"}
 )
 """The fields of a `TaskSpec` that apply to a claim."""
 
@@ -85,6 +87,7 @@ class Claim(Value):
     spec: ClaimSpec
     status: ClaimStatus
     attempts: tuple[TaskAttempt, ...] = ()
+    own_volume: OwnVolume | None = None
     created_at: Timestamp
     expires_at: Timestamp | None = None
     finished_at: Timestamp | None = None

@@ -4,7 +4,7 @@ import re
 
 from pydantic import Field
 
-from iarnet.models.base import Value
+from iarnet.models.base import Timestamp, Value
 
 CHECKPOINT_DIR_VARIABLE = "IARNET_CHECKPOINT_DIR"
 CHECKPOINT_DIR = "/iarnet/checkpoint"
@@ -14,6 +14,9 @@ TEMPORARY_CHECKPOINT_DIR = "/tmp"
 CHECKPOINT_VOLUME, HOME_VOLUME = "checkpoint", "home"
 FALLBACK_HOME = "/home/user"
 """The home directory of a claim whose image and user have none."""
+
+DEFAULT_CHECKPOINT_INTERVAL_S = 600.0
+KEPT_CHECKPOINTS = 2
 
 _KEY = re.compile(rf"[a-z0-9]+/({CHECKPOINT_VOLUME}|{HOME_VOLUME})-[0-9]+")
 
@@ -25,6 +28,23 @@ class OwnVolumeLocation(Value):
     key: str = Field(examples=["3f9a1c07be52/checkpoint-1"])
 
 
+class Checkpoint(Value):
+    """A complete copy of an own volume: a tar archive in a restic snapshot of the task's backup target.
+
+    Attributes:
+        attempt: The number of the attempt whose files it has.
+        time: When the files were as in the copy.
+        versions: A digest that stays the same for as long as the volume does; empty if unknown.
+    """
+
+    attempt: int
+    time: Timestamp
+    snapshot: str = Field(examples=["4bba301e"])
+    size_bytes: int
+    sha256: str
+    versions: str = ""
+
+
 class OwnVolume(Value):
     """Where the files of a task or a claim are. No key is used twice, so a stale volume is never mounted.
 
@@ -33,12 +53,20 @@ class OwnVolume(Value):
         pending: A new volume that is being filled, or whose attempt has not started yet.
         abandoned: Earlier volumes that could not be read when the work moved. They are kept as long as `current`.
         generation: The number of keys that have been used.
+        failed_on: The providers to which the files could not be brought since the last start.
+        checkpoints: The newest copies in the backup target, oldest first.
+        is_copied: The newest copy was made after the last attempt had ended, so it equals the volume.
+        copy_problem: Why the last copy has failed; empty if it has not.
     """
 
     current: OwnVolumeLocation | None = None
     pending: OwnVolumeLocation | None = None
     abandoned: tuple[OwnVolumeLocation, ...] = ()
     generation: int = 0
+    failed_on: tuple[str, ...] = ()
+    checkpoints: tuple[Checkpoint, ...] = ()
+    is_copied: bool = False
+    copy_problem: str = ""
 
     @property
     def locations(self) -> tuple[OwnVolumeLocation, ...]:

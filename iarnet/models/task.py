@@ -102,6 +102,10 @@ class TaskSpec(Value):
         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
         retries: How often a failed attempt is repeated.
+        failover: With retries left, give up an attempt whose provider is unreachable for `tasks.failover_delay`.
+        checkpoint_target: The backup target to which the directory `IARNET_CHECKPOINT_DIR`, or the home directory
+            of a claim, is copied.
+        checkpoint_interval_s: The pause between two copies. Null selects ten minutes.
         priority: Higher priorities start first, and preempt lower ones if they do not fit otherwise.
         preemptible: Whether it may be stopped for a higher priority. The owner of a peer's provider always may.
         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
@@ -135,6 +139,9 @@ class TaskSpec(Value):
     timeout_s: Annotated[float, Field(ge=0, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
     stop_grace_period_s: Annotated[float, Field(ge=0, le=120), STRICT_NUMBER] = DEFAULT_STOP_GRACE_PERIOD_S
     retries: Annotated[int, Field(ge=0, le=20), STRICT_NUMBER] = 0
+    failover: StrictBoolean = True
+    checkpoint_target: ComponentName | None = None
+    checkpoint_interval_s: Annotated[float, Field(ge=1, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
     priority: Priority = 0
     preemptible: StrictBoolean = True
     cleanup: StrictBoolean | None = None
@@ -148,11 +155,6 @@ class TaskSpec(Value):
     def uses_files(self) -> bool:
         """Whether the task gets an input and an output directory."""
         return bool(self.inputs) or self.outputs
-
-    @property
-    def writes_to_volume(self) -> bool:
-        """Whether it mounts a named volume writable, and so can run only on that volume's provider."""
-        return any(not each.read_only for each in self.volumes)
 
     def build_container_options(self) -> ContainerOptions:
         """Return the options of its instance."""
@@ -201,6 +203,12 @@ class TaskSpec(Value):
             raise ValueError("a GPU model or GPU memory is required, but no GPU is requested")
         if self.type == "vm" and not self.command and (self.env or self.secrets):
             raise ValueError("env and secrets are passed to the command, and this virtual machine has none")
+        if self.type != "container" and self.checkpoint_target:
+            raise ValueError(f"a task of type {self.type} has no checkpoint directory; run it as a container")
+        if self.checkpoint_interval_s and not self.checkpoint_target:
+            raise ValueError("a checkpoint interval needs a checkpoint target")
+        if not (self.failover or self.retries):
+            raise ValueError("failover applies only to a task with retries")
         if self.gang and self.count < 2:
             raise ValueError("a gang needs a count of at least 2")
         if self.allocation and (self.gang or not self.preemptible):

@@ -34,9 +34,28 @@ class TaskPolicy:
     retention_s: float
     max_app_log_bytes: int = 0
     leaderless_s: float = 30.0
+    failover_delay_s: float = 60.0
     gateway_ports: tuple[int, ...] = ()
     max_peer_priority: int = DEFAULT_MAX_PEER_PRIORITY
     placement: PlacementContext = field(default_factory=PlacementContext)
+
+
+class OwnVolumes(Protocol):
+    """The checkpoint directories of tasks and the home directories of claims."""
+
+    async def prepare(self, task: Task) -> Task:
+        """Return the task with the volume of its starting attempt, which has the newest files that can be read.
+
+        Raises:
+            IarnetError: The files exist, but cannot be brought to the attempt's provider now. They are kept.
+        """
+        ...
+
+    async def copy_periodically(self, task: Task) -> None:
+        """Copy the volume of a running attempt at its interval, until cancelled. Return if it has no target."""
+
+    async def copy(self, task: Task, *, is_running: bool) -> None:
+        """Copy the volume of the task's last attempt to its target, if it has changed. A failure is only stored."""
 
 
 class TaskWorkflows(Protocol):

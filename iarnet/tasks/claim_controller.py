@@ -1,4 +1,4 @@
-"""The loop that stops expired and idle claims, moves claims, and keeps their ports open (decision 0152)."""
+"""The loop that stops expired and idle claims, and keeps their ports open (decision 0152)."""
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -6,10 +6,8 @@ from functools import partial
 
 from iarnet.errors import NotFound
 from iarnet.models.provider import ProviderState
-from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskAttempt, TaskError
-from iarnet.models.usage import UsageReport
+from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.runtime.controllers import IDLE_S, Controller
-from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue import claim_lifecycle as lifecycle
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.service import TaskService
@@ -23,16 +21,12 @@ class ClaimController:
     Args:
         tasks: The queue that holds the claims.
         forwarder: Listens on the claims' ports.
-        failover_delay_s: How long a provider must be unreachable before its claims move.
     """
 
-    def __init__(self, tasks: TaskService, forwarder: ClaimPortForwarder, failover_delay_s: float) -> None:
+    def __init__(self, tasks: TaskService, forwarder: ClaimPortForwarder) -> None:
         self._tasks = tasks
         self._store = tasks.store
         self._forwarder = forwarder
-        self._failover_delay_s = failover_delay_s
-        # Not stored: after a restart, the silence may have been this node's.
-        self._unreachable_since: dict[str, float] = {}
 
     @property
     def controller(self) -> Controller:
@@ -52,8 +46,6 @@ class ClaimController:
         """Check each unfinished claim once, and return whether there are any."""
         claims = await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES), kind="claim")
         states = {s.info.id: s for s in await self._store.providers.list_states()} if claims else {}
-        down = (id for id, state in states.items() if state.status == "unreachable")
-        self._unreachable_since = {id: self._unreachable_since.get(id, loop_time()) for id in down}
         needs_usage = any(lifecycle.get_claim_state(each).options.idle_timeout_s for each in claims)
         reports = await self._store.usage.list_reports() if needs_usage else []
         by_provider = {report.source: report for report in reports if report.kind == "provider"}
@@ -62,8 +54,11 @@ class ClaimController:
         for claim in claims:
             if claim.id in endpoints:
                 await self._apply(claim, partial(lifecycle.update_claim, endpoints=endpoints[claim.id]))
-            if (attempt := claim.active_attempt) and (state := states.get(attempt.provider_id)):
-                await self._check_attempt(claim, attempt, state, by_provider.get(state.info.id))
+            state = states.get(claim.active_attempt.provider_id) if claim.active_attempt else None
+            if state and (report := by_provider.get(state.info.id)):
+                await self._apply(
+                    claim, partial(lifecycle.record_usage, report=report, devices=state.capacity.devices)
+                )
             await self._apply(claim, partial(lifecycle.stop_if_due, now=self._tasks.clock()))
         return bool(claims)
 
@@ -76,18 +71,6 @@ class ClaimController:
             return True
         state = states.get(claim.attempts[-1].provider_id) if claim.attempts else None
         return state is not None and state.info.home == self._tasks.policy.node
-
-    async def _check_attempt(
-        self, claim: Task, attempt: TaskAttempt, state: ProviderState, report: UsageReport | None
-    ) -> None:
-        since = None if claim.spec.writes_to_volume else self._unreachable_since.get(state.info.id)
-        if since is not None and loop_time() - since >= self._failover_delay_s:
-            message = f"Provider {state.info.id} was unreachable for {self._failover_delay_s:g} s."
-            hint = "The old container is removed when the provider returns."
-            cause = TaskError(code="ProviderUnavailable", message=message, where=state.info.id, hint=hint)
-            await self._apply(claim, partial(lifecycle.evict_attempt, number=attempt.number, cause=cause))
-        elif report:
-            await self._apply(claim, partial(lifecycle.record_usage, report=report, devices=state.capacity.devices))
 
     async def _apply(self, claim: Task, change: Callable[[Task], Task]) -> None:
         """Store a change, without a transaction if it has no effect on the row as it was read."""

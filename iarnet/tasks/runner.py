@@ -10,6 +10,7 @@ from collections.abc import Coroutine, Iterator
 from contextlib import AsyncExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
@@ -40,12 +41,15 @@ from iarnet.providers.capabilities import (
     require_task_files,
 )
 from iarnet.runtime import fault_injection
+from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue import task_lifecycle as lifecycle
 from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
+from iarnet.scheduling.queue.volume_placement import find_failover_obstacle
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.store.named_volumes import load_volume_statuses
 from iarnet.tasks.allocation_holder import AllocationHolder
-from iarnet.tasks.base import NamedVolumes, TaskPolicy
+from iarnet.tasks.base import NamedVolumes, OwnVolumes, TaskPolicy
 from iarnet.tasks.builds import TaskBuilder
 from iarnet.tasks.device_watch import watch_devices
 from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
@@ -55,8 +59,14 @@ from iarnet.tasks.gang_watch import watch_gang
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.job_containers import JobContainers, PrepareStart
 from iarnet.tasks.log_collector import TaskLogCollector
-from iarnet.tasks.own_volume import adopt_mounted_volume, drop_pending_volume, find_own_volume, needs_own_volume
-from iarnet.tasks.volume_keeper import OwnVolumeKeeper
+from iarnet.tasks.own_volume import (
+    adopt_mounted_volume,
+    drop_pending_volume,
+    find_own_volume,
+    needs_final_copy,
+    needs_own_volume,
+    record_failed_transfer,
+)
 
 T = TypeVar("T")
 
@@ -67,6 +77,7 @@ _INSPECTION_INTERVAL_S = 10.0
 # A peer is not trusted to let a task end: it could keep failing calls, or keep its log open.
 _PEER_FAILURE_LIMIT_S = 30.0
 _PEER_LOG_LIMIT_S = 120.0
+_TRANSFER_RETRY_S = 10.0
 _STARTED_STATES = ("running", "exited", "lost")
 
 _Verdict = tuple[TaskOutcome, TaskError]
@@ -91,7 +102,7 @@ class TaskRunner:
     policy: TaskPolicy
     clock: Clock
     prepare_start: PrepareStart | None = None
-    keeper: OwnVolumeKeeper | None = None
+    keeper: OwnVolumes | None = None
     copies: NamedVolumes | None = None
     builds: TaskBuilder | None = None
 
@@ -109,6 +120,8 @@ class TaskRunner:
         self._holder = AllocationHolder(self.store, self.providers, self.dispatcher, self.clock, self._get_tick_s)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._overdue_since: dict[str, float] = {}
+        # Not stored: after a restart, the silence may have been this node's.
+        self._unreachable_since: dict[str, float] = {}
 
     async def run_attempt(self, task_id: str, until: AttemptStep = "collect") -> Task:
         """Run the task's active attempt, if it has one, up to and including a step, and return the task.
@@ -136,6 +149,7 @@ class TaskRunner:
                 task = await self._handle_outage(task_id, error)
             if not task.active_attempt:
                 self._overdue_since.pop(task_id, None)
+                self._unreachable_since.pop(task_id, None)
                 self.janitor.schedule_cleanup(attempt.provider_id)
                 self.janitor.schedule_volume_cleanup(task)
             return task
@@ -151,6 +165,9 @@ class TaskRunner:
         try:
             await self._load_secrets(task)
             if task.state == "starting" and not task.attempts[-1].outcome:
+                task = await self._prepare_volume(task, provider)
+                if not task.active_attempt:
+                    return task
                 task = await self._start(task, provider)
             if task.state == "running" and until == "prepare":
                 return task
@@ -179,7 +196,8 @@ class TaskRunner:
                 task, ("failed", lifecycle.adapt_error(task, self._describe_error(task, error)))
             )
         fault_injection.crash_if_fault_armed("task.decided")
-        if until != "collect" and lifecycle.awaits_outputs(task):
+        needs_copy = needs_final_copy(task)
+        if until != "collect" and (needs_copy or lifecycle.awaits_outputs(task)):
             return task
         if lifecycle.awaits_outputs(task):
             task = await self._collect_outputs(task, provider)
@@ -191,7 +209,11 @@ class TaskRunner:
             fault_injection.crash_if_fault_armed("task.removed")
         elif isinstance(provider, LingeringTasks):
             await provider.free_task(name)
-        return await self._end(task, is_retained=is_retained)
+        task = await self._end(task, is_retained=is_retained)
+        # Last, so that work which has preempted the attempt does not wait for the upload.
+        if self.keeper and needs_copy:
+            await self.keeper.copy(task, is_running=False)
+        return task
 
     async def _remove(self, task: Task, provider: Provider) -> None:
         if task.job:
@@ -207,6 +229,27 @@ class TaskRunner:
             if await self.secrets.get_version(name):
                 await self.secrets.get(name)
 
+    async def _prepare_volume(self, task: Task, provider: Provider) -> Task:
+        """Return the task with the volume of its attempt, or queued again if its files cannot be brought there."""
+        attempt = task.attempts[-1]
+        is_prepared = attempt.deployed_at or attempt.volume or attempt.volume_note
+        if is_prepared or not (self.keeper and needs_own_volume(task)):
+            return task
+        while True:
+            try:
+                with _report_defect(task):
+                    return await self._await_unless_stopped(task, self.keeper.prepare(task))
+            except IarnetError as error:
+                if isinstance(error, Cancelled | StoreUnavailable):
+                    raise
+                await provider.inspect(attempt.instance)  # raises if it is this provider that is down
+                cause = self._describe_error(task, error).message
+            message = f"Waiting for its files, which cannot be brought to {attempt.provider_id}. {cause}"
+            task = await self.store.tasks.update(task.id, partial(record_failed_transfer, message=message))
+            await self._await_unless_stopped(task, asyncio.sleep(_TRANSFER_RETRY_S))
+            if not task.gang:  # the other members may have run
+                return await self._requeue(task, message)
+
     async def _start(self, task: Task, provider: Provider) -> Task:
         if task.build and self.builds and not task.attempts[-1].deployed_at:
             with _report_defect(task):
@@ -214,15 +257,11 @@ class TaskRunner:
         if self.copies and task.spec.volumes and not task.attempts[-1].deployed_at:
             with _report_defect(task):
                 task = await self._await_unless_stopped(task, self.copies.prepare(task, provider))
-        attempt = task.attempts[-1]
-        is_prepared = attempt.deployed_at or attempt.volume or attempt.volume_note
-        if self.keeper and needs_own_volume(task) and not is_prepared:
-            with _report_defect(task):
-                task = await self._await_unless_stopped(task, self.keeper.prepare(task, provider))
         try:
             return await self._start_instance(task, provider)
         except VolumeUnavailable as error:
-            if not (key := task.attempts[-1].volume) or key not in error.message or find_own_volume(task):
+            is_needed = find_own_volume(task) or task.spec.checkpoint_target
+            if not (key := task.attempts[-1].volume) or key not in error.message or is_needed:
                 raise
         # A cluster need not have any storage.
         await self._remove(task, provider)
@@ -305,6 +344,7 @@ class TaskRunner:
         attempt = task.attempts[-1]
         enforcement = asyncio.create_task(self._enforce_limits(task, provider))
         follower = asyncio.create_task(self._follow(task, provider))
+        copiers = [asyncio.create_task(self.keeper.copy_periodically(task))] if self.keeper else []
         try:
             await asyncio.wait([enforcement, follower], return_when=asyncio.FIRST_COMPLETED)
             if enforcement.done() and not isinstance(enforcement.exception(), NotFound):
@@ -315,9 +355,9 @@ class TaskRunner:
             elif _is_alive(instance := await provider.inspect(attempt.instance)):
                 instance = None
         finally:
-            for each in (enforcement, follower):
+            for each in (enforcement, follower, *copiers):
                 each.cancel()
-            await asyncio.gather(enforcement, follower, return_exceptions=True)
+            await asyncio.gather(enforcement, follower, *copiers, return_exceptions=True)
         if instance is None or instance.state != "exited":
             cause = f": {instance.message}" if instance and instance.message else ""
             message = f"The instance disappeared from {provider.info.id} before its result was known{cause}."
@@ -336,6 +376,7 @@ class TaskRunner:
                 while not (await asyncio.wait([collector], timeout=_INSPECTION_INTERVAL_S))[0]:
                     if not _is_alive(await provider.inspect(attempt.instance)):
                         break
+                    self._unreachable_since.pop(task.id, None)
                 if collector.done():
                     collector.result()
             except NotFound:
@@ -384,7 +425,7 @@ class TaskRunner:
     def _check_deadline(self, task: Task) -> _Verdict | None:
         if interruption := lifecycle.find_interruption(task):
             return interruption
-        if (attempt := task.attempts[-1]).outcome and attempt.error:  # a claim has been told to move
+        if (attempt := task.attempts[-1]).outcome and attempt.error:  # it has been told to move
             return attempt.outcome, attempt.error
         started_at, limit = task.attempts[-1].started_at or task.attempts[-1].deployed_at, task.spec.timeout_s
         if not (started_at and limit and self.clock() >= started_at + timedelta(seconds=limit)):
@@ -407,13 +448,15 @@ class TaskRunner:
     async def _handle_outage(self, task_id: str, error: IarnetError) -> Task:
         """End an attempt on a provider that is gone, if nothing is gained by waiting for it. Otherwise raise.
 
-        Silence does not prove that an instance has stopped, so a task that may still be working is waited for.
+        Silence does not prove that an instance has stopped, so a task that may still be working is waited for: until
+        the failover delay has passed if another attempt could follow, and otherwise until its timeout.
         """
         task = await self.store.tasks.get(task_id)
         id = task.attempts[-1].provider_id
         if task.state == "starting" and not (task.attempts[-1].deployed_at or task.attempts[-1].outcome):
             return await self._withdraw(task, error)
-        state = next((s for s in await self.store.providers.list_states() if s.info.id == id), None)
+        states = await self.store.providers.list_states()
+        state = next((s for s in states if s.info.id == id), None)
         verdict = self._check_deadline(task)
         is_complete = task.attempts[-1].outcome and not lifecycle.awaits_outputs(task)
         is_over = (verdict or is_complete) and state and self._is_given_up(task, state)
@@ -421,18 +464,30 @@ class TaskRunner:
         is_replaced = (
             task.job and state and state.status == "unreachable" and await self._jobs.can_run_elsewhere(task)
         )
-        if state is None or is_over or is_replaced:
+        volumes = await load_volume_statuses(self.store, [task], states)
+        obstacle = find_failover_obstacle(task, volumes.get(task.project, {}))
+        is_leaving = state and self._is_failover_due(task, state) and not obstacle
+        if state is None or is_over or is_replaced or is_leaving:
             message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
+            if is_leaving:
+                message = f"Provider {id} was unreachable for {self.policy.failover_delay_s:g} s."
             hint = "If the instance still exists, it is removed when the provider returns."
             lost = TaskError(code=error.code, message=message, where=id, hint=hint)
             if lifecycle.awaits_outputs(task):
                 outputs = lifecycle.describe_lost_outputs(lost)
                 await self.store.tasks.update(task_id, lambda current: lifecycle.record_outputs(current, outputs))
             return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
-        advice = "The claim moves if that continues." if task.claim else "Stop the task to give up on it."
+        advice = obstacle or f"The {task.kind} moves if that continues for {self.policy.failover_delay_s:g} s."
         message = f"Waiting for provider {id}, which does not respond. {advice}"
         await self.store.tasks.update(task_id, lambda current: current.model_copy(update={"message": message}))
         raise ProviderUnavailable(error.message, where=id, hint=error.hint)
+
+    def _is_failover_due(self, task: Task, state: ProviderState) -> bool:
+        """Return whether a task's provider has been unreachable for the failover delay."""
+        if state.status != "unreachable":
+            self._unreachable_since.pop(task.id, None)
+            return False
+        return loop_time() - self._unreachable_since.setdefault(task.id, loop_time()) >= self.policy.failover_delay_s
 
     def _is_given_up(self, task: Task, state: ProviderState) -> bool:
         """Return whether to stop waiting for the provider of a task that is due to end."""

@@ -10,6 +10,7 @@ from secrets import token_hex
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, PortTaken, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
+from iarnet.models.backup_target import LOCAL_TARGET
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
@@ -31,6 +32,7 @@ from iarnet.tasks.builds import TaskBuilder
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
+from iarnet.tasks.own_volume import get_volume_state
 
 _MAINTENANCE_INTERVAL_S = 30.0
 _MIN_POLL_S, _MAX_POLL_S = 0.03, 0.25
@@ -63,7 +65,7 @@ class TaskService:
         Raises:
             InsufficientCapacity: A task can never fit.
             DependencyCycle: The tasks depend on each other in a cycle.
-            NotFound: A secret, volume, upload, pool, group or dependency does not exist, or is another project's.
+            NotFound: Something that a task names, such as a secret or a volume, is missing or is another project's.
             InvalidInput: A name is used twice, or a secret is reserved.
             PortTaken: A host port is reserved for the gateway.
             AlreadyExists: The key was used for a different submission.
@@ -103,6 +105,8 @@ class TaskService:
             await self._require_secrets(spec, tasks[0].project)
             self._require_gang_slots(spec)
             self._require_no_gateway_port(spec, tasks[0].claim)
+            if spec.checkpoint_target and spec.checkpoint_target != LOCAL_TARGET:
+                await self.store.backup_policies.get_target(tasks[0].project, spec.checkpoint_target)
             if spec.placement.pool:
                 await self.store.pools.get(spec.placement.pool)
             if spec.placement.group:
@@ -158,7 +162,8 @@ class TaskService:
                 for line in lines:
                     yield line
                 after, pause = lines[-1].offset, _MIN_POLL_S
-            if shown != (status := (task.state, task.message, len(task.attempts))):
+            status = (task.state, task.message, len(task.attempts), get_volume_state(task).copy_problem)
+            if shown != status:
                 yield task
                 shown, pause = status, _MIN_POLL_S
             if task.is_finished:

@@ -16,6 +16,7 @@ from activities.leases import notify_lease_workflow
 from activities.node_selection import NodeSelector, multi_node_selector, standalone_node_selector
 from activities.watches import WatchActivities, request_healing
 from iarnet.config.settings import Settings
+from iarnet.data.backups.targets import BackupTargets
 from iarnet.federation.groups.service import GroupService
 from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.models.resources import ProviderLimits, Resources
@@ -53,6 +54,7 @@ class NodeAdapters(LocalAdapters):
     control: NodeControl
     tasks: TaskService
     machines: GangMachines
+    backup_targets: BackupTargets
     groups: GroupService
     watches: WatchActivities
     firewall: FirewallController
@@ -123,6 +125,13 @@ async def open_node_adapters(
         control=control,
         tasks=tasks,
         machines=machines,
+        backup_targets=BackupTargets(
+            store,
+            secrets,
+            directory=settings.backup_dir,
+            work_dir=settings.data_dir / "restic",
+            program=settings.backups.restic,
+        ),
         groups=groups,
         watches=watches,
         firewall=FirewallController(

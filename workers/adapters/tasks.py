@@ -84,4 +84,5 @@ def create_task_policy(tasks: TaskSettings, *, node: str, owner: str, shares_sto
         file_limits=tasks.file_limits,
         max_file_storage_bytes=tasks.max_file_storage_bytes,
         retention_s=tasks.retention_s,
+        failover_delay_s=tasks.failover_delay_s,
     )

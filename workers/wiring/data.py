@@ -21,7 +21,6 @@ from iarnet.data.backups.node_schedules import NodeBackupWriter
 from iarnet.data.backups.restorer import Restorer
 from iarnet.data.backups.scanner import TargetScanner
 from iarnet.data.backups.snapshots import Snapshotter
-from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.monitor import ResourceMonitor
 from iarnet.data.volumes.lifecycle import VolumeHelpers
@@ -43,10 +42,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
     mover = VolumeMover(store, providers, helpers, clock)
     moves, transfers = MoveActivities(mover), TransferActivities(helpers)
 
-    work_dir = settings.data_dir / "restic"
-    targets = BackupTargets(
-        store, secrets, directory=settings.backup_dir, work_dir=work_dir, program=settings.backups.restic
-    )
+    targets = node.backup_targets
     restorer = Restorer(
         store=store,
         secrets=secrets,

@@ -5,14 +5,15 @@ from functools import partial
 from activities.jobs import JobActivities
 from activities.machines import ensure_machine_workflow
 from activities.tasks import TaskActivities
+from iarnet.data.backups.checkpoints import CheckpointStore
 from iarnet.data.volumes.copies import VolumeCopies
 from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.own_volumes import OwnVolumeKeeper
 from iarnet.tasks.claim_controller import ClaimController
 from iarnet.tasks.jobs.service import JobService
 from iarnet.tasks.pool_scaler import PoolScaler
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
-from iarnet.tasks.volume_keeper import OwnVolumeKeeper
 from workers.adapters.jobs import create_job_controller
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Wiring
@@ -27,6 +28,15 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     copies = VolumeCopies(
         store=node.store, helpers=helpers, policy=service.policy, clock=node.clock, min_free_bytes=min_free_bytes
     )
+    keeper = OwnVolumeKeeper(
+        store=node.store,
+        providers=node.providers,
+        helpers=helpers,
+        checkpoints=CheckpointStore(store=node.store, targets=node.backup_targets, owner=node.owner),
+        janitor=service.janitor,
+        policy=service.policy,
+        clock=node.clock,
+    )
     runner = TaskRunner(
         node.store,
         node.providers,
@@ -37,7 +47,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         service.policy,
         node.clock,
         node.firewall.prepare_start,
-        keeper=OwnVolumeKeeper(store=node.store),
+        keeper=keeper,
         copies=copies,
         builds=service.builds,
     )
@@ -49,7 +59,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         node=settings.node_name,
         publish_address=settings.docker.publish_address,
     )
-    claims = ClaimController(service, forwarder, settings.tasks.claim_failover_delay_s)
+    claims = ClaimController(service, forwarder)
     schedules = create_job_controller(jobs, node.client)
     ticks = JobActivities(jobs)
     scaler = PoolScaler(node.store, dispatcher, partial(ensure_machine_workflow, node.client), node.clock)
@@ -64,6 +74,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
                 service.controller,
                 claims.controller,
                 copies.controller,
+                keeper.controller,
                 schedules,
                 scaler.controller,
             ]

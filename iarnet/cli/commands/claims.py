@@ -12,7 +12,7 @@ import typer
 
 from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
 from iarnet.cli.commands.exec import EXEC_TIMEOUT_S, StdinOption, TtyOption, attach_command
-from iarnet.cli.commands.tasks import format_limits, format_workload, show_task_logs
+from iarnet.cli.commands.tasks import format_limits, format_workload, list_volume_facts, show_task_logs
 from iarnet.cli.option_groups import expand_options
 from iarnet.cli.output import to_single_line
 from iarnet.cli.rest import schemas
@@ -293,6 +293,7 @@ def _list_facts(claim: Claim) -> Iterator[tuple[str, str]]:
     )
     yield from (("Runs", format_workload(spec.container, None)), ("Limits", format_limits(spec.container)))
     yield "Volumes", ", ".join(each.describe() for each in spec.container.volumes)
+    yield from list_volume_facts(spec.container, claim.own_volume, claim.attempts)
     causes = [each.error.message for each in claim.attempts[:-1] if each.error]
     yield "Restarts", f"{status.restarts}. {causes[-1]}" if causes and status.restarts else ""
     if spec.idle_timeout_s:

@@ -53,6 +53,10 @@ def run_task(
         typer.Option(metavar="DURATION", help="Time limit of each attempt; 0 for none. Defaults to tasks.timeout."),
     ] = None,
     retries: Annotated[int | None, typer.Option(metavar="N", help="How often to repeat a failed attempt.")] = None,
+    failover: Annotated[
+        bool | None,
+        typer.Option("--failover/--no-failover", help="Retry elsewhere if its host is unreachable. On by default."),
+    ] = None,
     cleanup: Annotated[
         bool | None,
         typer.Option("--cleanup/--no-cleanup", help="Remove the instance at the end. Defaults to tasks.cleanup."),
@@ -107,7 +111,7 @@ def run_task(
             _select_workload(session, kind, words, template, parameters),
             workload.to_fields(session),
             {"type": kind, "count": count, "depends_on": depends_on or None, "retries": retries, "cleanup": cleanup},
-            {"gang": gang, "placement": {"spread": spread}},
+            {"failover": failover, "gang": gang, "placement": {"spread": spread}},
             parse_vm_options(session, cloud_init, publish or (), boot_timeout),
             parse_quantity_options(timeout=timeout),
         )

@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Annotated
 
@@ -26,6 +26,7 @@ from iarnet.cli.task_run import (
 )
 from iarnet.cli.task_transfer import save_outputs
 from iarnet.errors import InvalidInput
+from iarnet.models.own_volume import OwnVolume
 from iarnet.models.quantity import format_bandwidth, format_milli_units, format_size, format_uptime
 from iarnet.models.resources import Resources
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskAttempt, TaskSpec
@@ -189,6 +190,17 @@ def format_workload(spec: TaskSpec, width: int | None = _WORKLOAD_WIDTH) -> str:
     return text if width is None or len(text) <= width else f"{text[: width - 3]}..."
 
 
+def list_volume_facts(
+    spec: TaskSpec, volume: OwnVolume | None, attempts: Sequence[TaskAttempt]
+) -> Iterator[tuple[str, str]]:
+    """Yield the labeled lines about the own volume of a task or a claim, and about its copies."""
+    yield "Own files", f"on {volume.current.provider_id}" if volume and volume.current else ""
+    yield "Last start", attempts[-1].volume_note if attempts else ""
+    if volume and spec.checkpoint_target:
+        newest = _format_time(volume.checkpoints[-1].time) if volume.checkpoints else "none yet"
+        yield "Last copy", f"{newest}, in {spec.checkpoint_target}. {volume.copy_problem}".strip()
+
+
 def _parse_tasks(found: schemas.TaskList | schemas.TaskPage | schemas.TaskQueue) -> list[Task]:
     return [Task.model_validate(task, extra="ignore") for task in found["tasks"]]
 
@@ -238,6 +250,8 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"
     yield from (("Retries", str(spec.retries)), ("Priority", str(spec.priority)))
     yield from (("Preemptible", "" if spec.preemptible else "no"), ("Gang", ", ".join(task.gang)))
+    yield "Failover", "" if spec.failover else "no"
+    yield from list_volume_facts(spec, None if task.state == "succeeded" else task.own_volume, task.attempts)
     yield "Depends on", ", ".join(task.dependencies)
     yield "Inputs", ", ".join(each.name or "." for each in spec.inputs)
     if task.attempts and (outputs := task.attempts[-1].outputs):

@@ -585,6 +585,16 @@ class Charge(TypedDict):
 
 
 @final
+class Checkpoint(TypedDict):
+    attempt: int
+    time: str
+    snapshot: str
+    size_bytes: int
+    sha256: str
+    versions: NotRequired[str]
+
+
+@final
 class CircuitBreaker(TypedDict):
     max_requests: NotRequired[int]
     failures: NotRequired[int]
@@ -5059,6 +5069,10 @@ class OwnVolume(TypedDict):
     pending: NotRequired[OwnVolumeLocation | None]
     abandoned: NotRequired[list[OwnVolumeLocation]]
     generation: NotRequired[int]
+    failed_on: NotRequired[list[str]]
+    checkpoints: NotRequired[list[Checkpoint]]
+    is_copied: NotRequired[bool]
+    copy_problem: NotRequired[str]
 
 
 @final
@@ -5708,6 +5722,9 @@ class TaskSpec(TypedDict):
     timeout_s: NotRequired[float | None]
     stop_grace_period_s: NotRequired[float]
     retries: NotRequired[int]
+    failover: NotRequired[bool]
+    checkpoint_target: NotRequired[str | None]
+    checkpoint_interval_s: NotRequired[float | None]
     priority: NotRequired[int]
     preemptible: NotRequired[bool]
     cleanup: NotRequired[bool | None]
@@ -6412,6 +6429,7 @@ class Claim(TypedDict):
     spec: ClaimSpec
     status: ClaimStatus
     attempts: NotRequired[list[TaskAttempt]]
+    own_volume: NotRequired[OwnVolume | None]
     created_at: str
     expires_at: NotRequired[str | None]
     finished_at: NotRequired[str | None]

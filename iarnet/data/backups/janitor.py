@@ -62,7 +62,9 @@ class BackupJanitor:
 
     async def select_purgeable(self, backups: Sequence[Backup]) -> list[Backup]:
         """Return the deleted `backups` that have no data, or whose target is idle."""
-        busy = {key for key in {(each.project, each.target) for each in backups} if await self._is_busy(*key)}
+        busy = {
+            key for key in {(each.project, each.target) for each in backups} if await is_target_busy(self.store, *key)
+        }
         return [each for each in backups if not each.repository_id or (each.project, each.target) not in busy]
 
     async def purge_deleted(self, node: str, *, dry_run: bool) -> PurgeReport:
@@ -85,13 +87,6 @@ class BackupJanitor:
         listed, omitted = ids[:MAX_PRUNED_ITEMS], ids[MAX_PRUNED_ITEMS:]
         return PurgeReport(node=node, backups=tuple(listed), omitted=len(omitted), problems=tuple(problems))
 
-    async def _is_busy(self, project: str, target: str) -> bool:
-        """Check for work that would have to wait for the exclusive lock, perhaps with a component stopped."""
-        projects = frozenset({project})
-        running = await self.store.backups.list_backups(projects, status="running")
-        restores = await self.store.backups.list_restores(projects, is_open=True)
-        return any(each.target == target for each in running) or any(each.status == "running" for each in restores)
-
     async def _purge(self, backups: Sequence[Backup]) -> None:
         if backups[0].repository_id:
             repository = await self.targets.open_for_reading(backups[0])
@@ -108,6 +103,14 @@ class BackupJanitor:
                 await self.store.backups.update(backup.id, lambda stored: stored.model_copy(update=update))
             except NotFound:
                 continue  # another node, which has the directory, has deleted it
+
+
+async def is_target_busy(store: Store, project: str, target: str) -> bool:
+    """Check for work that would have to wait for a target's exclusive lock, perhaps with a component stopped."""
+    projects = frozenset({project})
+    running = await store.backups.list_backups(projects, status="running")
+    restores = await store.backups.list_restores(projects, is_open=True)
+    return any(each.target == target for each in running) or any(each.status == "running" for each in restores)
 
 
 def _describe_termination(restore: Restore | None) -> DeploymentFailure:

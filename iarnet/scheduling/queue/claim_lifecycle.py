@@ -183,6 +183,7 @@ def describe_claim(task: Task, providers: Sequence[ProviderState]) -> Claim:
         spec=ClaimSpec(container=container, **dict(claim.options)),
         status=status,
         attempts=task.attempts,
+        own_volume=task.own_volume,
         created_at=task.created_at,
         expires_at=get_expiry(task),
         finished_at=task.finished_at,

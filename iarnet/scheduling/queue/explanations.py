@@ -23,6 +23,7 @@ from iarnet.scheduling.queue.task_queue import (
     build_queued_demand,
     list_usable_providers,
 )
+from iarnet.scheduling.queue.volume_placement import get_volume_provider
 
 MAX_STORED_PROVIDERS = 5
 """How many scores, and how many rejections, a decision keeps."""
@@ -91,7 +92,10 @@ class PassReplay:
         rejections = ranking.list_closest_rejections(MAX_STORED_PROVIDERS)
         self._shown[key] = {*best, *(rejection.provider_id for rejection in rejections)}
         ordered = tuple(scores[id] for id in best if id in scores)
-        reason = _describe_choice(chosen, ordered, demand)
+        has_files = get_volume_provider(task) == chosen
+        reason = (
+            "it has the files of the previous attempt" if has_files else _describe_choice(chosen, ordered, demand)
+        )
         if self._snapshot.nominations.get(task.id) == chosen:
             reason += "; its owner has preempted other work"
         return PlacementDecision(

@@ -29,6 +29,11 @@ from iarnet.scheduling.placement.volumes import find_volume_obstacle, list_prefe
 from iarnet.scheduling.queue.fair_share import FairOrder, QuotaGate, group_units
 from iarnet.scheduling.queue.gang_zones import GangZones
 from iarnet.scheduling.queue.preemption import PreemptionPlanner
+from iarnet.scheduling.queue.volume_placement import (
+    find_home_obstacle,
+    list_preferred_exclusions,
+    list_volume_refusals,
+)
 
 _EXPLAINED_PROVIDERS = 3
 _BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority or were submitted earlier."
@@ -175,6 +180,8 @@ class _QueuePlanner:
             return QueueDecision(task.id, reason=f"Waiting for a volume: {reason}.")
         if reason := self._snapshot.deferred.get(task.id) or self._find_queue_obstacle(members):
             return QueueDecision(task.id, reason=reason)
+        if reason := find_home_obstacle(task, self._snapshot.providers):
+            return QueueDecision(task.id, reason=reason)
         demand, shape = self._get_demand(task)
         # Free capacity and a project's priorities only shrink during a pass, so a misfit needs no second look.
         key = (shape, len(members), task.project)
@@ -253,7 +260,9 @@ class _QueuePlanner:
         bookings, counts = list[Booking](), Counter[str]()
         for task in members:
             excluded = frozenset((*closed, *self._list_refusals(task, counts)))
-            if not (booking := self._placer.place(demand, excluded, name=task.id)):
+            tries = list_preferred_exclusions(task, self._usable)
+            places = (self._placer.place(demand, excluded | others, name=task.id) for others in tries)
+            if not (booking := next(filter(None, places), None)):
                 break
             if task.gang:  # a move could exceed what an owner has room for
                 booking.excluded = None
@@ -341,7 +350,8 @@ class _QueuePlanner:
         """Return the reasons of the providers that refuse a task beside the `placed` members of its gang."""
         counts = placed or {}
         covering = (r for r in self._snapshot.refusals if r.covers(task.spec, counts.get(r.provider_id, 0) + 1))
-        return {refusal.provider_id: refusal.reason for refusal in covering} | ({} if task.job else self._adopted)
+        refusals = {each.provider_id: each.reason for each in covering} | list_volume_refusals(task, self._usable)
+        return refusals | ({} if task.job else self._adopted)
 
     def _add_siblings(self, provider_ids: Iterable[str]) -> frozenset[str]:
         return frozenset(sibling for id in provider_ids for sibling in self._pools[id])

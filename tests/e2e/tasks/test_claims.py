@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import httpx
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, describe_script, submit, wait_for_end
@@ -18,6 +19,7 @@ from tests.support.providers.devices import configure_gpus, create_device
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 _CLAIMS = "/api/v1/claims"
+_IMAGES = (IMAGE, HELPER_IMAGE)
 _GPU_COUNTS = {"node1": 1, "node2": 2, "node3": 2}
 _SERVE_HOSTNAME = "mkdir /www; hostname > /www/index.html; echo serving; exec httpd -f -p 8888 -h /www"
 
@@ -37,12 +39,12 @@ def devices(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str, devices: Path) -> Iterator[Nodes]:
     with create_cluster(tmp_path_factory.mktemp("nodes")) as cluster:
-        settings = {"IARNET_GATEWAY__ENABLED": "false", "IARNET_TASKS__CLAIM_FAILOVER_DELAY": "5"}
+        settings = {"IARNET_GATEWAY__ENABLED": "false", "IARNET_TASKS__FAILOVER_DELAY": "5"}
         behind_nat = cluster.internet.add_host_behind_nat()
         created = Nodes(
-            cluster.add_node_with_engine(None, [IMAGE], **settings),
-            cluster.add_node_with_engine(None, [IMAGE], **settings),
-            cluster.add_node_with_engine(behind_nat, [IMAGE], **settings, IARNET_NETWORK__ADVERTISE_ADDR="none"),
+            cluster.add_node_with_engine(None, _IMAGES, **settings),
+            cluster.add_node_with_engine(None, _IMAGES, **settings),
+            cluster.add_node_with_engine(behind_nat, _IMAGES, **settings, IARNET_NETWORK__ADVERTISE_ADDR="none"),
         )
         for node, (name, count) in zip(created, _GPU_COUNTS.items(), strict=True):
             node.name = name
@@ -74,7 +76,8 @@ def test_claim_behind_nat_is_recreated_and_moves_and_keeps_its_address(nodes: No
     blocker = create_claim(spare, "sleep 86400", gpus=2, provider="local-docker")
     wait_for_phase(spare, blocker, "Running")
     options = ("--gpus", "2", "--cpu", "0.1", "-m", "32Mi", "--stop-grace-period", "0", "-p", "8888")
-    claim = submitter.ok("claims", "create", "--json", *options, IMAGE, "sh", "-c", _SERVE_HOSTNAME).json
+    copies = ("--checkpoint-target", "local", "--checkpoint-interval", "1h")
+    claim = submitter.ok("claims", "create", "--json", *options, *copies, IMAGE, "sh", "-c", _SERVE_HOSTNAME).json
     id, first, (endpoint,) = claim["id"], claim["status"]["container_id"], claim["status"]["endpoints"]
     url = f"http://{endpoint['host_ip']}:{endpoint['host_port']}/"
     documented = submitter.api("GET", f"/api/gpu-claims/{id}").json()["status"]
@@ -87,6 +90,7 @@ def test_claim_behind_nat_is_recreated_and_moves_and_keeps_its_address(nodes: No
     assert (second["node_name"], second["restarts"]) == ("node3", 1)
     wait_for_answer(submitter, url, second["container_id"])
 
+    assert get_claim(submitter, id)["own_volume"]["checkpoints"], "the home was copied between the two containers"
     hidden.kill_host()
     waiting = wait_for_status(submitter, id, lambda status: "Waiting for capacity" in status["reason"])
     assert (waiting["phase"], "node3" in waiting["reason"]) == ("Pending", True)

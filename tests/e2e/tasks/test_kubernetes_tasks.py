@@ -9,9 +9,11 @@ from typing import Any
 import pytest
 
 from iarnet.models.provider import LOCAL_CLUSTER_ID
+from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.models.workload import TASK_APP
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL, KubernetesNames
 from tests.support.archives import pack_files, unpack_files
+from tests.support.data.backups import require_restic
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.kubernetes_node import ALL_KINDS, list_objects, run_cluster_node
 from tests.support.node.tasks import (
@@ -114,6 +116,27 @@ def test_members_of_a_gang_reach_each_other_by_name(site: Site) -> None:
         wait_for_output(site.node, id, expected)
     site.node.ok("tasks", "stop", ids[0])
     until(lambda: not any(site.list_objects(id, "services") for id in ids), "their Services are deleted")
+
+
+def test_own_volumes_are_claims_and_a_task_also_runs_without_storage(site: Site) -> None:
+    require_restic()
+    site.cluster.push_image(HELPER_IMAGE)
+    node, count = site.node, "echo >> runs; echo $PWD $(wc -l < runs); [ $IARNET_TASK_ATTEMPT = 2 ]"
+    copied = site.submit(f"cd $IARNET_CHECKPOINT_DIR; {count}", retries=1, user="1000", checkpoint_target="local")
+    container = describe_script(f"cd; {count} && exec sleep 1000", resources=_SMALL, stop_grace_period_s=0)
+    claim = node.api("POST", "/api/v1/claims", {"spec": {"container": container}}).raise_for_status().json()["id"]
+    task = wait_for_end(node, copied)
+    assert read_output(node, copied)[-1] == "/iarnet/checkpoint 2", task
+    assert len(task["own_volume"]["checkpoints"]) == 1, task
+    wait_for_output(node, claim, "/root 2")
+    node.api("DELETE", f"/api/v1/claims/{claim}").raise_for_status()
+
+    # The storage class has four volumes, and none is used twice.
+    ids = submit(node, describe_script("touch $IARNET_CHECKPOINT_DIR/file", resources=_SMALL, retries=1, count=3))
+    tasks = [wait_for_end(node, id) for id in ids]
+    assert [(task["state"], len(task["attempts"])) for task in tasks] == [("succeeded", 1)] * 3, tasks
+    assert any("has no storage" in task["attempts"][0]["volume_note"] for task in tasks)
+    until(lambda: not list_objects(site.cluster, node, TASK_APP, "persistentvolumeclaims"), "the PVCs are deleted")
 
 
 def test_files_pass_in_and_out(site: Site) -> None:

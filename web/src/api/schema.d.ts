@@ -8901,6 +8901,39 @@ export interface components {
             amount: string;
         };
         /**
+         * Checkpoint
+         * @description A complete copy of an own volume: a tar archive in a restic snapshot of the task's backup target.
+         *
+         *     Attributes:
+         *         attempt: The number of the attempt whose files it has.
+         *         time: When the files were as in the copy.
+         *         versions: A digest that stays the same for as long as the volume does; empty if unknown.
+         */
+        Checkpoint: {
+            /** Attempt */
+            attempt: number;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+            /**
+             * Snapshot
+             * @example 4bba301e
+             */
+            snapshot: string;
+            /** Size Bytes */
+            size_bytes: number;
+            /** Sha256 */
+            sha256: string;
+            /**
+             * Versions
+             * @default
+             */
+            versions: string;
+        };
+        /**
          * CircuitBreaker
          * @description The limits beyond which the gateway refuses calls.
          *
@@ -8967,6 +9000,7 @@ export interface components {
              * @default []
              */
             attempts: components["schemas"]["TaskAttempt"][];
+            own_volume: components["schemas"]["OwnVolume"] | null;
             /**
              * Created At
              * Format: date-time
@@ -16405,6 +16439,10 @@ export interface components {
          *         pending: A new volume that is being filled, or whose attempt has not started yet.
          *         abandoned: Earlier volumes that could not be read when the work moved. They are kept as long as `current`.
          *         generation: The number of keys that have been used.
+         *         failed_on: The providers to which the files could not be brought since the last start.
+         *         checkpoints: The newest copies in the backup target, oldest first.
+         *         is_copied: The newest copy was made after the last attempt had ended, so it equals the volume.
+         *         copy_problem: Why the last copy has failed; empty if it has not.
          */
         OwnVolume: {
             current: components["schemas"]["OwnVolumeLocation"] | null;
@@ -16419,6 +16457,26 @@ export interface components {
              * @default 0
              */
             generation: number;
+            /**
+             * Failed On
+             * @default []
+             */
+            failed_on: string[];
+            /**
+             * Checkpoints
+             * @default []
+             */
+            checkpoints: components["schemas"]["Checkpoint"][];
+            /**
+             * Is Copied
+             * @default false
+             */
+            is_copied: boolean;
+            /**
+             * Copy Problem
+             * @default
+             */
+            copy_problem: string;
         };
         /**
          * OwnVolumeLocation
@@ -22790,6 +22848,10 @@ export interface components {
          *         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
          *         retries: How often a failed attempt is repeated.
+         *         failover: With retries left, give up an attempt whose provider is unreachable for `tasks.failover_delay`.
+         *         checkpoint_target: The backup target to which the directory `IARNET_CHECKPOINT_DIR`, or the home directory
+         *             of a claim, is copied.
+         *         checkpoint_interval_s: The pause between two copies. Null selects ten minutes.
          *         priority: Higher priorities start first, and preempt lower ones if they do not fit otherwise.
          *         preemptible: Whether it may be stopped for a higher priority. The owner of a peer's provider always may.
          *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
@@ -22927,6 +22989,15 @@ export interface components {
              * @default 0
              */
             retries: number;
+            /**
+             * Failover
+             * @default true
+             */
+            failover: boolean;
+            /** Checkpoint Target */
+            checkpoint_target: string | null;
+            /** Checkpoint Interval S */
+            checkpoint_interval_s: number | null;
             /**
              * Priority
              * @default 0
@@ -25220,6 +25291,10 @@ export interface components {
          *         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
          *         retries: How often a failed attempt is repeated.
+         *         failover: With retries left, give up an attempt whose provider is unreachable for `tasks.failover_delay`.
+         *         checkpoint_target: The backup target to which the directory `IARNET_CHECKPOINT_DIR`, or the home directory
+         *             of a claim, is copied.
+         *         checkpoint_interval_s: The pause between two copies. Null selects ten minutes.
          *         priority: Higher priorities start first, and preempt lower ones if they do not fit otherwise.
          *         preemptible: Whether it may be stopped for a higher priority. The owner of a peer's provider always may.
          *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
@@ -25357,6 +25432,15 @@ export interface components {
              * @default 0
              */
             retries?: number;
+            /**
+             * Failover
+             * @default true
+             */
+            failover?: boolean;
+            /** Checkpoint Target */
+            checkpoint_target?: string | null;
+            /** Checkpoint Interval S */
+            checkpoint_interval_s?: number | null;
             /**
              * Priority
              * @default 0

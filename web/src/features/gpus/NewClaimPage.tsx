@@ -4,7 +4,7 @@ import { useState } from "react";
 import { useNavigate } from "react-router";
 import { api, unwrap } from "@/api/client";
 import { Alert, Button, Checkbox, Field, InlineCode, Input, Page, PageHeader, ProjectField } from "@/components";
-import { CapacityFields, PlacementFields } from "@/features/tasks/DemandFields";
+import { CapacityFields, CheckpointFields, PlacementFields } from "@/features/tasks/DemandFields";
 import {
   ContainerFields,
   FormFooter,
@@ -98,6 +98,7 @@ export default function NewClaimPage() {
             </Section>
             <Section title={taskT("form.scheduling")}>
               <TextField state={state} name="priority" placeholder="0" hint={taskT("hints.priority")} />
+              <CheckpointFields state={state} />
               <PlacementFields state={state} />
             </Section>
           </div>

@@ -45,6 +45,18 @@ export function CapacityFields({ state }: { state: FormState }) {
   );
 }
 
+/** Show how a task or a claim survives the loss of its host. */
+export function CheckpointFields({ state }: { state: FormState }) {
+  const t = useT();
+  return (
+    <div className="grid gap-4 empty:hidden sm:grid-cols-2">
+      <TextField state={state} name="checkpointTarget" placeholder={t("none")} hint={t("hints.checkpointTarget")} />
+      <TextField state={state} name="checkpointInterval" placeholder="600" />
+      {isApplicable("failover", state.form) && <FlagField state={state} name="failover" className="sm:col-span-2" />}
+    </div>
+  );
+}
+
 /** Show how the tasks of an array are placed, if there are several. */
 export function ArrayFields({ state }: { state: FormState }) {
   const t = useT();
@@ -143,7 +155,15 @@ function ChoiceField({ state: { form, change }, name, empty, hint, options }: Ch
   );
 }
 
-function FlagField({ state, name, className }: { state: FormState; name: "gang" | "preemptible"; className?: string }) {
+function FlagField({
+  state,
+  name,
+  className,
+}: {
+  state: FormState;
+  name: "gang" | "preemptible" | "failover";
+  className?: string;
+}) {
   const t = useT();
   return (
     <div className={className}>

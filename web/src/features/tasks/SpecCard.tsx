@@ -30,6 +30,7 @@ export function TaskSpecCard({ task }: { task: Task }) {
     { label: t("spec.timeout"), value: showLimit(spec.timeout_s) },
     { label: t("spec.bootTimeout"), value: showLimit(spec.vm.boot_timeout_s) },
     { label: t("fields.retries"), value: String(spec.retries) },
+    { label: t("fields.failover"), value: !spec.failover && t("no") },
     { label: t("spec.array"), value: spec.count > 1 && t("spec.index", { index: task.index, total: spec.count }) },
     { label: t("fields.gang"), value: spec.gang && t("yes") },
     { label: t("fields.cleanup"), value: spec.cleanup === false && t("cleanup.false") },
@@ -74,6 +75,8 @@ export function SpecCard({ spec, cli, extra }: SpecCardProps) {
     { label: t("spec.gpuMemory"), value: devices.gpu_memory_bytes > 0 && formatBytes(devices.gpu_memory_bytes) },
     { label: t("fields.devices"), value: showCode(formatPairs(devices.counts).join(", ")) },
     ...extra,
+    { label: t("fields.checkpointTarget"), value: spec.checkpoint_target },
+    { label: t("fields.checkpointInterval"), value: spec.checkpoint_interval_s?.toString() },
     { label: t("fields.priority"), value: String(spec.priority) },
     { label: t("fields.preemptible"), value: !spec.preemptible && t("no") },
     {

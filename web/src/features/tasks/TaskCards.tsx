@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 import { toProblem } from "@/api/errors";
 import {
+  Alert,
   Badge,
   Button,
   Card,
@@ -22,11 +23,35 @@ import type { Task } from "./tasks";
 const DEPENDENCY_ROWS = 10;
 
 /** Show each attempt of a task or claim, newest first. `badge` is the state of the one without an outcome. */
-export function AttemptsCard({ task, badge }: { task: Pick<Task, "attempts" | "finished_at">; badge: ReactNode }) {
+export function AttemptsCard({
+  task,
+  badge,
+}: {
+  task: Pick<Task, "attempts" | "finished_at" | "own_volume">;
+  badge: ReactNode;
+}) {
   const t = useT();
+  const volume = task.finished_at && task.attempts.at(-1)?.outcome === "succeeded" ? null : task.own_volume;
+  const copy = volume?.checkpoints.at(-1);
   return (
     <Card role="region" aria-label={t("attempts.title")}>
       <CardHeader title={t("attempts.title")} />
+      {volume?.copy_problem && (
+        <Alert tone="warning" className="m-4">
+          {volume.copy_problem}
+        </Alert>
+      )}
+      {volume?.current && (
+        <p className="border-b px-4 py-2.5 text-xs text-muted wrap-anywhere">
+          {t("attempts.volume", { provider: volume.current.provider_id })}
+          {copy && (
+            <>
+              {` · ${t("attempts.lastCopy")} `}
+              <RelativeTime time={copy.time} />
+            </>
+          )}
+        </p>
+      )}
       {task.attempts.length === 0 && (
         <EmptyState title={t(task.finished_at ? "attempts.never" : "attempts.notYet")} className="py-6" />
       )}
@@ -47,6 +72,7 @@ export function AttemptsCard({ task, badge }: { task: Pick<Task, "attempts" | "f
               {attempt.exit_code !== null && ` · ${t("exitCode")} ${attempt.exit_code}`}
               {attempt.is_retained && ` · ${t("attempts.retained", { instance: attempt.instance })}`}
             </p>
+            {attempt.volume_note && <p className="text-xs wrap-anywhere">{attempt.volume_note}</p>}
             {attempt.error && attempt.outcome !== "stopped" && (
               <p className="text-xs wrap-anywhere">
                 <InlineCode text={describeFailure(attempt.error)} />

@@ -6,7 +6,7 @@ import { useCan } from "@/access";
 import { api, unwrap } from "@/api/client";
 import { Alert, Button, Field, ProjectField, SegmentedControl, Select, toast } from "@/components";
 import { buildRunCommand } from "./commands";
-import { ArrayFields, CapacityFields, PlacementFields } from "./DemandFields";
+import { ArrayFields, CapacityFields, CheckpointFields, PlacementFields } from "./DemandFields";
 import { FileFields } from "./FileFields";
 import {
   ContainerFields,
@@ -183,6 +183,7 @@ function SchedulingSection({ state }: { state: FormState }) {
         <TextField state={state} name="retries" placeholder="0" hint={t("hints.retries")} />
         <TextField state={state} name="count" placeholder="1" hint={t("hints.count")} />
       </div>
+      <CheckpointFields state={state} />
       <ArrayFields state={state} />
       <DependencyChoice state={state} />
       <PlacementFields state={state} />

@@ -23,6 +23,7 @@ export const NUMBER_RANGES = {
   bootTimeout: [0, 86400, false],
   gracePeriod: [0, 120, false],
   retries: [0, 20, true],
+  checkpointInterval: [1, 365 * 86400, false],
   priority: [-1000, 1000, true],
   count: [1, 1000, true],
 } as const;
@@ -50,6 +51,7 @@ const TEXT_FIELDS = [
   "affinity",
   "antiAffinity",
   "data",
+  "checkpointTarget",
 ] as const;
 
 export type NumberName = keyof typeof NUMBER_RANGES;
@@ -79,6 +81,7 @@ export interface TaskForm extends Record<NumberName | TextName, string> {
   preemptible: boolean;
   /** The form has no fields for these, but keeps those of a template or an earlier task. */
   options: SpecInput["options"];
+  failover: boolean;
 }
 
 type Message =
@@ -114,6 +117,7 @@ export const EMPTY_FORM: TaskForm = {
   gang: false,
   preemptible: true,
   options: undefined,
+  failover: true,
 };
 
 const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
@@ -140,7 +144,11 @@ export function hasSource({ type, image }: Pick<TaskForm, "type" | "image">): bo
 }
 
 /** Return whether a field applies, given the task's type, its array size and its allocation. */
-export function isApplicable(name: keyof TaskForm, { type, image, count, allocation }: TaskForm): boolean {
+export function isApplicable(name: keyof TaskForm, form: TaskForm): boolean {
+  const { type, image, count, allocation } = form;
+  if (name === "failover") return Number(form.retries) > 0;
+  if (name === "checkpointTarget") return type === "container";
+  if (name === "checkpointInterval") return type === "container" && !!form.checkpointTarget.trim();
   if (SOURCE_FIELDS.includes(name)) return hasSource({ type, image });
   // An allocation has already been placed, and is preempted as a whole.
   if (allocation && PLACEMENT_FIELDS.includes(name)) return false;
@@ -184,6 +192,9 @@ export function fillForm(spec: TaskSpec): TaskForm {
     timeout: show(spec.timeout_s),
     gracePeriod: show(spec.stop_grace_period_s),
     retries: show(spec.retries || null),
+    failover: spec.failover,
+    checkpointTarget: spec.checkpoint_target ?? "",
+    checkpointInterval: show(spec.checkpoint_interval_s),
     priority: show(spec.priority || null),
     count: spec.count > 1 ? String(spec.count) : "",
     cleanup: spec.cleanup === null ? "" : `${spec.cleanup}`,
@@ -313,6 +324,9 @@ export function buildSpec(input: TaskForm): SpecInput {
     timeout_s: read("timeout"),
     stop_grace_period_s: read("gracePeriod"),
     retries: read("retries"),
+    failover: form.failover ? undefined : false,
+    checkpoint_target: form.checkpointTarget.trim() || undefined,
+    checkpoint_interval_s: read("checkpointInterval"),
     priority: read("priority"),
     count: read("count"),
     cleanup: form.cleanup ? form.cleanup === "true" : undefined,
