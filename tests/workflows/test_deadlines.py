@@ -36,6 +36,8 @@ UNBOUNDED_WAITS = {
     ("workflows/health_watch.py", "_watch"): "new work: a watch runs as long as its app",
     ("workflows/health_watch.py", "_cancel_tasks"): "the tasks that it has cancelled",
     ("workflows/provider_watch.py", "run"): "new work: a watch runs as long as its provider",
+    ("workflows/transfer_files.py", "run"): "its update handlers, which return once the start has failed",
+    ("workflows/transfer_files.py", "wait_until_ready"): "the activity that starts the helper, which has a timeout",
 }
 """Functions in which a workflow waits without a timeout, and what they wait for."""
 
