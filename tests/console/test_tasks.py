@@ -43,7 +43,7 @@ def fill_form(page: Page, name: str, script: str) -> None:
     page.get_by_label("Name", exact=True).fill(name)
     page.get_by_label("Command", exact=True).fill(shlex.join(["sh", "-c", script]))
     page.get_by_label("CPU (cores)").fill("0.1")
-    page.get_by_label("Memory (MiB)").fill("32")
+    page.get_by_label("Memory (MiB)", exact=True).fill("32")
 
 
 def run_form(page: Page) -> str:
@@ -114,7 +114,7 @@ def test_refusal_shows_the_nearest_fit_and_a_lost_response_runs_nothing_twice(
     page.get_by_label("Secret of variable 1").select_option("console-tasks")
     page.get_by_text("Placement constraints").click()
     page.get_by_role("checkbox", name="local-docker").check()
-    page.get_by_label("Memory (MiB)").fill("900000000")
+    page.get_by_label("Memory (MiB)", exact=True).fill("900000000")
     page.get_by_role("button", name="Run task").click()
     expect(page.get_by_role("alert")).to_contain_text("The nearest fit is local-docker")
     expect(page.get_by_role("alert")).to_be_in_viewport()
@@ -124,7 +124,7 @@ def test_refusal_shows_the_nearest_fit_and_a_lost_response_runs_nothing_twice(
         route.fetch()
         route.abort()
 
-    page.get_by_label("Memory (MiB)").fill("32")
+    page.get_by_label("Memory (MiB)", exact=True).fill("32")
     page.route("**/api/v1/tasks", lose_response, times=1)
     page.get_by_role("button", name="Run task").click()
     expect(page.get_by_role("alert")).to_contain_text("RequestInterrupted")
