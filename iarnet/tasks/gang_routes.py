@@ -13,12 +13,10 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
-from iarnet.config.sections import parse_address
 from iarnet.errors import IarnetError
 from iarnet.models.gang import DIRECT_ZONE, MachineRoute
 from iarnet.models.network import Member, Peer
 from iarnet.models.provider import ProviderInfo, ProviderState
-from iarnet.network.advertised_address import detect_host
 from iarnet.network.base import PeerCalls, PeerMethods
 from iarnet.runtime.ssrf_guard import describe_forbidden
 
@@ -40,12 +38,14 @@ class GangMachines:
         get_address: Returns the `host:port` that it advertises, or "".
         list_peers: Returns the members that gossip knows.
         calls: Calls them.
+        detect_host: Returns this machine's IPv4 address, for a node that advertises none.
     """
 
     node: str
     get_address: Callable[[], str]
     list_peers: Callable[[], Sequence[Peer]]
     calls: PeerCalls
+    detect_host: Callable[[], str]
 
     def register(self, methods: PeerMethods) -> None:
         """Let members ask whether this node can connect to the address that they advertise."""
@@ -144,7 +144,7 @@ class GangRoutes:
 
     async def _check(self, target: _Target) -> MachineRoute:
         id, own = target.provider_id, await _resolve(_get_host(target.own_address))
-        own = IPv4Address(detect_host()) if own is None or own.is_loopback else own
+        own = IPv4Address(self._machines.detect_host()) if own is None or own.is_loopback else own
         if target.kind == "own":
             return MachineRoute(zone=DIRECT_ZONE, address=str(own))
         if target.kind == "node":
@@ -172,9 +172,7 @@ class GangRoutes:
 
 
 def _get_host(address: str) -> str:
-    with suppress(ValueError):
-        return parse_address(address).host
-    return ""
+    return address.rpartition(":")[0]
 
 
 async def _resolve(host: str) -> IPv4Address | None:
@@ -192,9 +190,9 @@ async def _resolve(host: str) -> IPv4Address | None:
 async def _connect(address: str) -> IPv4Address | None:
     """Return the IPv4 address of a `host:port` if it accepts a TCP connection."""
     if (found := await _resolve(_get_host(address))) and not describe_forbidden(found):
-        with suppress(OSError, OverflowError):
+        with suppress(OSError, OverflowError, ValueError):
             async with asyncio.timeout(_TIMEOUT_S):
-                _, writer = await asyncio.open_connection(str(found), parse_address(address).port)
+                _, writer = await asyncio.open_connection(str(found), int(address.rpartition(":")[2]))
             writer.transport.abort()
             return found
     return None

@@ -22,6 +22,7 @@ from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.network.advertised_address import detect_host
 from iarnet.providers.base import Provider
 from iarnet.providers.docker.factory import default_docker_sockets
 from iarnet.tasks.gang_routes import GangMachines
@@ -70,7 +71,7 @@ async def open_node_adapters(
     node, local_id = settings.node_name, node_mode.get_local_provider_id(settings)
 
     dispatch_due = asyncio.Event()
-    machines = GangMachines(node, network.get_address, network.list_peers, network.calls)
+    machines = GangMachines(node, network.get_address, network.list_peers, network.calls, detect_host)
     sharing = NodeSharing(
         settings,
         store,

@@ -7,6 +7,7 @@ import pytest
 
 from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer
 from iarnet.models.provider import ProviderInfo
+from iarnet.network.advertised_address import detect_host
 from iarnet.network.calls import NodePeerCalls
 from iarnet.tasks.gang_routes import GangMachines, GangRoutes
 from tests.unit.scheduling.queue.test_gangs import change_info
@@ -34,7 +35,7 @@ async def test_borrower_can_name_only_the_machines_of_members(address: str, is_k
         describe_peer("stranger", "192.0.2.6:50051", verified=False),
         describe_peer("hostile", "169.254.169.254:80", "127.0.0.53", "224.0.0.1"),
     ]
-    machines = GangMachines("here", lambda: "192.0.2.1:50051", lambda: peers, NodePeerCalls())
+    machines = GangMachines("here", lambda: "192.0.2.1:50051", lambda: peers, NodePeerCalls(), detect_host)
     own = [ProviderInfo(id="rack", name="rack", type="docker", host="192.0.2.4")]
     assert (await machines.find_unknown([IPv4Address(address)], own) is None) == is_known
 
@@ -50,7 +51,9 @@ async def test_zones_of_remote_engines_and_of_a_peer_without_an_address() -> Non
     }
     states = [change_info(build_provider(id, 100), **changes) for id, changes in infos.items()]
     changed, peers = asyncio.Event(), [describe_peer("nat", "")]
-    routes = GangRoutes(GangMachines("here", lambda: "10.0.0.1:50051", lambda: peers, NodePeerCalls()), changed.set)
+    routes = GangRoutes(
+        GangMachines("here", lambda: "10.0.0.1:50051", lambda: peers, NodePeerCalls(), detect_host), changed.set
+    )
     assert routes.list_routes(states) is None
     while (found := routes.list_routes(states)) is None:
         await changed.wait()
