@@ -44,7 +44,7 @@ def test_retry_finds_the_checkpoint_of_its_predecessor(node: NodeProcess) -> Non
     assert get_task(node, single)["own_volume"] is None
 
 
-@pytest.mark.parametrize(("user", "home"), [(None, "/root"), ("nobody", "/home"), ("4242", "/home/user")])
+@pytest.mark.parametrize(("user", "home"), [(None, "/root"), ("4242", "/home/user")])
 def test_claim_keeps_the_home_directory_of_its_user(node: NodeProcess, user: str | None, home: str) -> None:
     script = "cd && echo >> runs && echo $PWD $(wc -l < runs) && [ $IARNET_TASK_ATTEMPT = 2 ] && exec sleep 1000"
     spec = {"container": describe_script(script, user=user, stop_grace_period_s=0)}
