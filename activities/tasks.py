@@ -5,6 +5,7 @@ from datetime import timedelta
 
 from temporalio import activity
 from temporalio.client import Client
+from temporalio.common import WorkflowIDConflictPolicy
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.errors import may_be_last_attempt
@@ -13,7 +14,16 @@ from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.claim import SubmitClaimInput
-from iarnet.models.task import AttemptStep, RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
+from iarnet.models.task import (
+    AttemptStep,
+    CollectOutputsRequest,
+    RunTaskRequest,
+    SubmitTaskInput,
+    Task,
+    TaskKind,
+    TaskNotice,
+    TaskResult,
+)
 from iarnet.runtime.local_health import sleep_real_time
 from iarnet.tasks.claims import ClaimService
 from iarnet.tasks.runner import TaskRunner
@@ -60,6 +70,23 @@ class TemporalTaskWorkflows:
         except RPCError as error:
             if error.status != RPCStatusCode.NOT_FOUND:
                 raise _build_unavailable_error(error) from error
+
+    async def collect_outputs(self, task: Task, actor: str, *, replace: bool) -> None:
+        """Start the workflow."""
+        request, policy = CollectOutputsRequest(id=task.id), WorkflowIDConflictPolicy
+        try:
+            await self._client.start_workflow(
+                "CollectOutputs",
+                request,
+                id=request.workflow_id,
+                task_queue=SHARED_TASK_QUEUE,
+                id_conflict_policy=policy.TERMINATE_EXISTING if replace else policy.USE_EXISTING,
+                static_summary=f"collect the outputs of the task {task.spec.name or task.id}",
+                memo={ACTOR_MEMO_KEY: actor},
+                rpc_timeout=_RPC_TIMEOUT,
+            )
+        except RPCError as error:
+            raise _build_unavailable_error(error) from error
 
     async def list_open(self) -> set[str]:
         """Query Temporal's visibility store."""

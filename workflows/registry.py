@@ -8,6 +8,7 @@ from workflows.bind_resource import BindResource
 from workflows.certificate_watch import CertificateWatch
 from workflows.change_password import ChangePassword
 from workflows.cloud_machine import CloudMachine
+from workflows.collect_outputs import CollectOutputs
 from workflows.copy_data import CopyData
 from workflows.delete_app import DeleteApp
 from workflows.delete_resource import DeleteResource
@@ -74,6 +75,7 @@ WORKFLOWS = (
     CloudMachine,
     SwarmGroup,
     RunTask,
+    CollectOutputs,
     GpuClaim,
     ScheduledJob,
 )

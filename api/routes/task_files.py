@@ -1,27 +1,33 @@
 """Routes that upload the inputs of tasks, and list and download their outputs."""
 
+import asyncio
 import posixpath
+import re
 import sys
+from collections.abc import AsyncIterator
 from typing import Annotated
 from urllib.parse import quote
 
-from fastapi import APIRouter, Query, Request
+from fastapi import APIRouter, Header, Query, Request
 from fastapi.responses import StreamingResponse
 from pydantic import Field
 from starlette.requests import ClientDisconnect
 
 from api.errors import error_responses
-from api.permissions import ProjectDep, VisibleProjectsDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
-from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput, NotFound
+from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import Value
-from iarnet.models.task import TaskId
+from iarnet.models.task import Task, TaskId
 from iarnet.models.task_files import MAX_PATH_BYTES, FileType, TaskFile, TaskUpload
+from iarnet.providers.file_archive import CHUNK_BYTES
+from iarnet.providers.file_transfer import measure_room
+from iarnet.tasks.files import Download
 
 router = APIRouter(prefix="/api/v1", tags=["tasks"])
 
 BODY_LIMITS = {"/api/v1/task-uploads": sys.maxsize}
-"""The route applies `tasks.max_file_size` while it reads the body."""
+"""The route checks the free disk space while it reads the body."""
 
 BINARY = "application/octet-stream"
 BINARY_CONTENT = {BINARY: {"schema": {"type": "string", "format": "binary"}}}
@@ -34,13 +40,13 @@ DOWNLOAD_HEADERS = {
 
 
 class TaskFileList(Value):
-    """The files and directories that a task has written, sorted by path."""
+    """The files and directories that a task has written, sorted by path, with their offsets in the download."""
 
     files: list[TaskFile]
 
 
 class TaskFileLimits(Value):
-    """The most that the inputs of one task may hold, and likewise its outputs. Directories count as files."""
+    """The disk space that the node has left for files, and how many a task's inputs may have, with directories."""
 
     max_bytes: int = Field(examples=[104857600])
     max_files: int
@@ -55,7 +61,8 @@ class TaskFileLimits(Value):
 )
 async def get_task_file_limits(tasks: TasksDep, _: VisibleProjectsDep) -> TaskFileLimits:
     """Return the limits, so that a client need not send what would be refused."""
-    return TaskFileLimits(**tasks.policy.file_limits._asdict())
+    storage = tasks.policy.files
+    return TaskFileLimits(max_bytes=await asyncio.to_thread(measure_room, storage), max_files=storage.max_files)
 
 
 @router.post(
@@ -93,8 +100,23 @@ async def upload_task_input(
 )
 async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
     """Return the files that the last attempt of a finished task left in its output directory."""
-    outputs = await tasks.files.get_outputs(await tasks.store.tasks.get(task_id))
-    return TaskFileList(files=list(outputs.files))
+    return TaskFileList(files=await tasks.files.list_outputs(await tasks.store.tasks.get(task_id)))
+
+
+@router.post(
+    "/tasks/{task_id}/collect",
+    operation_id="collectTaskFiles",
+    summary="Collect a task's output files again",
+    status_code=202,
+    responses=error_responses(NotFound, Conflict, ProviderUnavailable),
+    dependencies=[require("task.manage", "task")],
+)
+async def collect_task_files(task_id: TaskId, tasks: TasksDep, principal: PrincipalDep) -> Task:
+    """Repeat a collection that has failed. It has ended once `outputs.is_collecting` of the last attempt is false.
+
+    A task whose instance does not hold its outputs is returned unchanged.
+    """
+    return await tasks.collect_outputs(task_id, principal.name)
 
 
 @router.get(
@@ -104,6 +126,7 @@ async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
     response_class=StreamingResponse,
     responses={
         200: {"description": "The file or the archive.", "content": BINARY_CONTENT},
+        206: {"description": "The requested range of it.", "content": BINARY_CONTENT},
         **error_responses(NotFound, Conflict),
     },
     dependencies=[require("logs.read", "task")],
@@ -112,15 +135,32 @@ async def download_task_files(
     task_id: TaskId,
     tasks: TasksDep,
     path: Annotated[str, Query(max_length=MAX_PATH_BYTES, description="Only this file, and no archive.")] = "",
+    range: Annotated[str, Header(description="One range of bytes, such as `bytes=1024-`.")] = "",
+    if_range: Annotated[str, Header(description="Ignore `Range` unless this is the `ETag`.")] = "",
 ) -> StreamingResponse:
     """Return all outputs as a tar archive, or one file. Either is an attachment, whatever its content."""
-    task = await tasks.store.tasks.get(task_id)
-    outputs = await tasks.files.get_outputs(task)
-    name = quote(posixpath.basename(path) or f"{task_id}-outputs.tar", safe="")
+    download = await tasks.files.open_outputs(await tasks.store.tasks.get(task_id), path)
+    name, tag = quote(posixpath.basename(path) or f"{task_id}-outputs.tar", safe=""), f'"{download.version}"'
     headers = DOWNLOAD_HEADERS | {"Content-Disposition": f"attachment; filename*=UTF-8''{name}"}
-    if path:
-        file, content = tasks.files.read_file(outputs, path)
-        headers["Content-Length"] = str(file.size_bytes)
-    else:
-        content = tasks.files.read_archive(outputs, task.finished_at or task.created_at)
-    return StreamingResponse(content, media_type=BINARY, headers=headers)
+    requested = _parse_range(range, download.size_bytes) if if_range in ("", tag) else None
+    start, end = requested or (0, download.size_bytes)
+    headers |= {"Accept-Ranges": "bytes", "ETag": tag, "Content-Length": str(end - start)}
+    if requested:
+        headers["Content-Range"] = f"bytes {start}-{end - 1}/{download.size_bytes}"
+    return StreamingResponse(_read_range(download, start, end), 206 if requested else 200, headers, BINARY)
+
+
+def _parse_range(header: str, size: int) -> tuple[int, int] | None:
+    """Return the start and end of a single satisfiable range. A server may ignore any other (RFC 9110, 14.2)."""
+    if not (found := re.fullmatch(r"bytes=([0-9]{1,20})-([0-9]{0,20})", header)):
+        return None
+    start, end = int(found[1]), min(int(found[2] or size) + 1, size)
+    return (start, end) if start < end else None
+
+
+async def _read_range(download: Download, start: int, end: int) -> AsyncIterator[bytes]:
+    with download.file as file:
+        file.seek(download.offset + start)
+        while start < end and (chunk := await asyncio.to_thread(file.read, min(CHUNK_BYTES, end - start))):
+            start += len(chunk)
+            yield chunk

@@ -72,6 +72,15 @@ class ApiClient(Routes):
         with self._stream("GET", path, query, _READ_TIMEOUT_S) as response:
             file.writelines(response.iter_bytes())
 
+    def download_range(self, start: int, end: int, *path: str) -> Iterator[bytes]:
+        """Yield the bytes of a resource from `start` until before `end`, as they arrive."""
+        headers = {"Range": f"bytes={start}-{end - 1}", "Accept-Encoding": "identity"}
+        with self._open("GET", _api_path(path), _READ_TIMEOUT_S, headers=headers) as response:
+            if not response.headers.get("content-range", "").startswith(f"bytes {start}-{end - 1}/"):
+                hint = "Let the proxy in front of the node pass the header Range."
+                raise InvalidInput("The server has ignored the requested range.", where=self.address, hint=hint)
+            yield from response.iter_bytes()
+
     @contextmanager
     def open_websocket(self, *path: str, body: Any = None, **query: str) -> Iterator["ClientConnection"]:
         """Open a WebSocket and send `body`, if any, as the first message.
@@ -169,7 +178,8 @@ class ApiClient(Routes):
         while True:
             token = self._get_token(rejected)
             try:
-                request = client.build_request(method, url, headers=self._create_headers(token), **arguments)
+                request = client.build_request(method, url, **arguments)
+                request.headers.update(self._create_headers(token))
                 response = client.send(request, stream=True)
             except (httpx.InvalidURL, UnicodeError) as error:
                 raise InvalidInput(f"Invalid server URL or token: {error}", where=self.address) from error

@@ -1,17 +1,18 @@
 """Requests about tasks that survive a restart of the node."""
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from functools import partial
 from queue import Empty, Queue, SimpleQueue
 from threading import Thread
-from typing import IO, TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields
 from iarnet.errors import IarnetError, NodeUnreachable
 from iarnet.models.task import Task
+from iarnet.models.task_files import TaskFile
 
 if TYPE_CHECKING:
     from iarnet.cli.client import ApiClient
@@ -70,14 +71,38 @@ class TaskClient:
             if found["finished_at"]:
                 return Task.model_validate(found, extra="ignore")
 
-    def download(self, task_id: str, path: str, file: IO[bytes]) -> None:
-        """Write one of a task's output files to `file`, or without `path`, the archive of all."""
+    def collect_outputs(self, task_id: str) -> Iterator[Task]:
+        """Have a finished task's outputs collected again, and yield the task until that has ended."""
+        hint = f"Run `iarnet tasks download {task_id}` later."
+        found = self._repeat(lambda client: client.post("tasks", task_id, "collect"), hint)
+        while True:
+            yield (task := Task.model_validate(found, extra="ignore"))
+            if not ((outputs := task.attempts[-1].outputs) and outputs.is_collecting):
+                return
+            time.sleep(_RETRY_DELAY_S)
+            found = self._repeat(lambda client: client.get("tasks", task_id), hint)
 
-        def read(client: "ApiClient") -> None:
-            file.truncate(file.seek(0))
-            client.download_to(file, "tasks", task_id, "download", path=path or None)
+    def list_outputs(self, task_id: str) -> list[TaskFile]:
+        """Return a task's output files, with their offsets for `read_outputs`."""
+        hint = f"Run `iarnet tasks download {task_id}` later."
+        found = self._repeat(lambda client: client.get("tasks", task_id, "files"), hint)
+        return [TaskFile.model_validate(file, extra="ignore") for file in found["files"]]
 
-        self._repeat(read, f"Run `iarnet tasks download {task_id}` later.")
+    def read_outputs(self, task_id: str, start: int, end: int) -> Generator[bytes, None, None]:
+        """Yield a range of the archive of a task's outputs. After an interruption, only the rest is requested."""
+        while start < end:
+            try:
+                if self._failing_since is not None:
+                    self._client = self._session.reconnect()
+                for chunk in self._client.download_range(start, end, "tasks", task_id, "download"):
+                    self._failing_since, start = None, start + len(chunk)
+                    yield chunk
+                if start < end:
+                    raise NodeUnreachable("The node closed the stream.", where=self._client.address)
+            except IarnetError as error:
+                if not _is_outage(error):
+                    raise
+                self._pause(error, f"Run `iarnet tasks download {task_id}` later, with the same --output, to resume.")
 
     def follow(self, task_ids: Sequence[str], after: int = 0) -> Iterator[TaskEvent]:
         """Yield the events of tasks until all have finished. Each line after the offset `after` arrives once."""

@@ -8,9 +8,10 @@ from collections.abc import Sequence
 from iarnet.cli.output import ConsoleOutput, replace_control_characters
 from iarnet.cli.rest import schemas
 from iarnet.cli.task_client import TaskEvent
+from iarnet.cli.transfers import StatusLine
 from iarnet.models.listen_address import ALL_INTERFACES
 from iarnet.models.quantity import format_size
-from iarnet.models.task import Task
+from iarnet.models.task import COLLECTING_MESSAGE, Task, TaskError
 
 _ERASE_PREVIOUS_LINE = "\x1b[F\x1b[K"
 
@@ -31,9 +32,11 @@ class TaskPrinter:
         self._reported_notes: set[tuple[str, int, str]] = set()
         self._message = ""
         self._progress_of: str | None = None
+        self._status = StatusLine(output)
 
     def print_event(self, event: TaskEvent) -> None:
         """Print a line of output or a change of state."""
+        self._status.close()
         if "offset" in event.data:
             self._report_dropped_output(event.task_id, event.data)
         else:
@@ -82,8 +85,10 @@ class TaskPrinter:
                 self._output.print_note(prefix + (f"Attempt {number}: {note}" if number else note), style="yellow")
         if ports := format_ports(task):
             self._output.print_note(f"{prefix}Published ports: {ports}")
+        if task.message.startswith(COLLECTING_MESSAGE):
+            self._status.show(prefix + task.message)
         # The elements of an array wait for the same reason, which is printed once.
-        if task.message and task.message != self._message:
+        elif task.message and task.message != self._message:
             self._message = task.message
             self._output.print_note(prefix + task.message, style="yellow")
 
@@ -106,7 +111,7 @@ def format_task_label(task: Task) -> str:
 
 def print_failures(output: ConsoleOutput, tasks: Sequence[Task]) -> None:
     """Print to stderr why each finished task did not succeed, and for several tasks, how many did."""
-    for task, error in ((task, task.error) for task in tasks if task.error and task.state != "succeeded"):
+    for task, error in ((each, found) for each in tasks for found in _list_errors(each)):
         if output.json:
             sys.stderr.write(json.dumps({"error": error.model_dump() | {"task_id": task.id}}) + "\n")
             continue
@@ -117,3 +122,10 @@ def print_failures(output: ConsoleOutput, tasks: Sequence[Task]) -> None:
             output.print_note(f"  hint:  {error.hint}")
     if tasks[1:] and not output.json:
         output.print_note(f"{sum(task.state == 'succeeded' for task in tasks)} of {len(tasks)} tasks succeeded.")
+
+
+def _list_errors(task: Task) -> list[TaskError]:
+    if task.state == "succeeded":
+        return []
+    outputs = task.attempts[-1].outputs if task.attempts else None
+    return [error for error in dict.fromkeys((task.error, outputs.error if outputs else None)) if error]

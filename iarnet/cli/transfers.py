@@ -2,14 +2,20 @@
 
 import hashlib
 import os
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
+from rich.control import Control
+from rich.segment import ControlType
+from rich.text import Text
+
 from iarnet.cli.output import ConsoleOutput, to_single_line
 from iarnet.errors import Conflict
 
+_STATUS_INTERVAL_S = 30.0
 _PARTIAL_PREFIX = ".iarnet-partial-"
 # Windows has no O_NOFOLLOW, and only Windows has O_BINARY.
 _OPEN_FLAGS = os.O_RDWR | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_BINARY", 0)
@@ -59,6 +65,31 @@ class PartialFile:
         file.write(data)
         self._digest.update(data)
         self.position += len(data)
+
+
+class StatusLine:
+    """Progress as text, which a terminal shows in place. Elsewhere, a line is printed every half minute."""
+
+    def __init__(self, output: ConsoleOutput) -> None:
+        self._output = output
+        self._is_shown = False
+        self._printed_at = float("-inf")
+
+    def show(self, text: str) -> None:
+        """Replace the text."""
+        if self._output.live:
+            self.close()
+            self._output.err.print(Text(to_single_line(text)[: self._output.err.width - 1]), end="")
+            self._is_shown = True
+        elif time.monotonic() - self._printed_at >= _STATUS_INTERVAL_S:
+            self._output.print_note(text)
+            self._printed_at = time.monotonic()
+
+    def close(self) -> None:
+        """Erase the text, so that other output can follow. It can be shown again."""
+        if self._is_shown:
+            self._output.err.control(Control(ControlType.CARRIAGE_RETURN, (ControlType.ERASE_IN_LINE, 2)))
+            self._is_shown = False
 
 
 def has_content(path: Path, size_bytes: int, sha256: str) -> bool:

@@ -87,6 +87,7 @@ from iarnet.models.egress import EgressSettings
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
 from iarnet.models.service_registry import ExternalServiceName, ServiceDeclaration
+from iarnet.models.task_files import FileStorage
 
 _PROGRAM_KEY_SUFFIXES = (".binary", ".restic", ".bubblewrap")
 
@@ -276,6 +277,12 @@ class Settings(Value):
     def backup_dir(self) -> Path:
         """The directory of the backup target `local`, which has a repository for each project."""
         return (self.backups.directory or self.data_dir / "backups").absolute()
+
+    @property
+    def task_file_storage(self) -> FileStorage:
+        """The directory of the uploads and outputs of tasks, and its limits."""
+        directory = (self.tasks.directory or self.data_dir / "task-files").absolute()
+        return FileStorage(directory, self.system_reserve.storage_bytes, self.tasks.max_files)
 
     @property
     def vm_image_dir(self) -> Path:

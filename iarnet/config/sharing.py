@@ -76,7 +76,7 @@ class SharingSettings(Value):
         ge=1,
         le=3650 * 86400,
         description="seconds without contact from a peer after which its instances are removed; volumes are kept. "
-        "If unset, its applications keep running, and its tasks are removed after 24 hours",
+        "If unset, its applications keep running, and its running tasks are removed after 24 hours",
     )
 
     @property

@@ -9,7 +9,7 @@ from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
 from iarnet.models.resources import GIB, MIB
 from iarnet.models.task import MAX_TIMEOUT_S
-from iarnet.models.task_files import FileLimits
+from iarnet.models.task_files import DEFAULT_MAX_FILES
 
 
 class ProcessTaskSettings(Value):
@@ -91,24 +91,15 @@ class TaskSettings(Value):
         alias="max_log_size",
         description="newest output that is kept of each task",
     )
-    max_file_bytes: SizeBytes = Field(
-        default=FileLimits().max_bytes,
-        ge=1,
-        le=64 * GIB,
-        alias="max_file_size",
-        description="total size of a task's input files, and likewise of its output files; also for tasks of peers",
+    directory: FilePath | None = Field(
+        default=None,
+        description="directory of the uploads and outputs of tasks; by default `task-files` in the data directory",
     )
     max_files: int = Field(
-        default=FileLimits().max_files,
+        default=DEFAULT_MAX_FILES,
         ge=1,
         le=100_000,
-        description="files and directories among a task's inputs, and likewise its outputs; also for tasks of peers",
-    )
-    max_file_storage_bytes: SizeBytes = Field(
-        default=10 * GIB,
-        ge=1,
-        alias="max_file_storage",
-        description="total size of the uploads and outputs of all tasks in the database",
+        description="files and directories among a task's inputs, and likewise its outputs; also for peers' inputs",
     )
     retention_s: Seconds = Field(
         default=7 * 86400.0,
@@ -126,8 +117,3 @@ class TaskSettings(Value):
     )
     process: ProcessTaskSettings = ProcessTaskSettings()
     vm: VmTaskSettings = VmTaskSettings()
-
-    @property
-    def file_limits(self) -> FileLimits:
-        """The limits on the files of one task."""
-        return FileLimits(self.max_file_bytes, self.max_files)

@@ -13,7 +13,7 @@ from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY
 from iarnet.models.resources import Resources
-from iarnet.models.task_files import FileLimits
+from iarnet.models.task_files import FileStorage
 from iarnet.models.volume import build_volume_key
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import WorkloadType, is_job_instance
@@ -21,8 +21,8 @@ from iarnet.models.workload import WorkloadType, is_job_instance
 RESERVATION_S = 60.0
 """How long capacity or a network is held for an instance that does not exist yet."""
 
-TASK_RETENTION_S = 86400.0
-"""How long the tasks of a silent borrower are kept, unless `sharing.abandon_after_s` is set."""
+TASK_SILENCE_S = 86400.0
+"""How long the tasks of a silent borrower may run, unless `sharing.abandon_after_s` is set."""
 
 CAPACITY_WAIT_S = 20.0
 """How long an owner delays its answer to a borrower that waits for capacity."""
@@ -65,7 +65,8 @@ class SharingPolicy:
     max_priority: int = DEFAULT_MAX_PEER_PRIORITY
     builds: bool = False
     workloads: tuple[WorkloadType, ...] = ("container",)
-    files: FileLimits = FileLimits()  # noqa: RUF009 - immutable
+    files: FileStorage = FileStorage()  # noqa: RUF009 - immutable
+    task_retention_s: float = 7 * 86400.0
 
     def outranks(self, priority: int, other: int, *, is_same_borrower: bool) -> bool:
         """Return whether one priority of a borrower is higher than another. The limit applies between borrowers."""

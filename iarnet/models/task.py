@@ -38,6 +38,9 @@ MAX_LOG_PAGE_LINES = 10_000
 DISK_PRESSURE_CODE = "DiskPressure"
 PREEMPTED_CODE = "Preempted"
 GANG_FAILED_CODE = "GangMemberFailed"
+OUTPUTS_UNAVAILABLE_CODE = "OutputsUnavailable"
+COLLECTING_MESSAGE = "Collecting the outputs"
+"""The beginning of a task's message while it reports the progress of that."""
 
 TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
 TaskKind = Literal["task", "claim", "allocation"]
@@ -269,9 +272,12 @@ class TaskError(Value):
 
 
 class TaskOutputs(Value):
-    """The result of collecting an attempt's output directory. With `error`, nothing was kept.
+    """The result of collecting an attempt's output directory. With `error`, nothing was stored.
 
-    `skipped` names the first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
+    Attributes:
+        skipped: The first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
+        is_retained: The collection has failed, and the files remain in the instance, so it can be repeated.
+        is_collecting: It is being repeated.
     """
 
     file_count: int = 0
@@ -279,6 +285,8 @@ class TaskOutputs(Value):
     skipped_count: int = 0
     skipped: tuple[str, ...] = ()
     error: TaskError | None = None
+    is_retained: bool = False
+    is_collecting: bool = False
 
 
 class TaskAttempt(Value):
@@ -323,6 +331,16 @@ class TaskAttempt(Value):
     def was_preempted(self) -> bool:
         """Whether a preemption ended it. One that was chosen as a victim may still end by itself."""
         return self.error is not None and self.error.code == PREEMPTED_CODE
+
+    @property
+    def holds_outputs(self) -> bool:
+        """Whether its instance has outputs that could not be collected. No attempt follows it."""
+        return self.outputs is not None and self.outputs.is_retained
+
+    @property
+    def lacks_only_outputs(self) -> bool:
+        """Whether its program has succeeded, and it has failed because its outputs could not be collected."""
+        return self.error is not None and self.error.code == OUTPUTS_UNAVAILABLE_CODE
 
     @property
     def was_filling_disk(self) -> bool:
@@ -463,6 +481,17 @@ class RunTaskRequest(WorkflowRequest):
 
     id: TaskId
     spec: TaskSpec | None = None
+
+
+class CollectOutputsRequest(WorkflowRequest):
+    """Input of `CollectOutputs`. `id` is a finished task whose outputs could not be collected."""
+
+    id: TaskId
+
+    @property
+    def workflow_id(self) -> str:
+        """The ID of the workflow."""
+        return f"task-outputs.{self.id}"
 
 
 class SubmitTaskInput(Value):

@@ -1,18 +1,20 @@
-"""The input and output files of tasks (decision 0144)."""
+"""The input and output files of tasks (decision 0319)."""
 
 import hashlib
 import re
+from collections.abc import Iterable
+from pathlib import Path
 from typing import Annotated, Literal, NamedTuple, Self
 
 from pydantic import AfterValidator, Field, StringConstraints, model_validator
 
 from iarnet.models.base import ComponentName, StrictBoolean, Timestamp, Value
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.resources import MIB
 
 INPUT_DIR_VARIABLE = "IARNET_INPUT_DIR"
 OUTPUT_DIR_VARIABLE = "IARNET_OUTPUT_DIR"
 MAX_PATH_BYTES = 1024
+DEFAULT_MAX_FILES = 10_000
 
 _MAX_NAME_BYTES = 255
 # Control characters, the separator of Windows, and the surrogates that stand for bytes that are not UTF-8.
@@ -35,11 +37,17 @@ def _require_safe_path(path: str) -> str:
     return path
 
 
-class FileLimits(NamedTuple):
-    """The most that the inputs of one task may hold, and likewise its outputs. Directories count as files."""
+class FileStorage(NamedTuple):
+    """Where a node keeps the files of tasks, and how many.
 
-    max_bytes: int = 100 * MIB
-    max_files: int = 10_000
+    Attributes:
+        reserve_bytes: The space that they leave free on the disk of `directory`.
+        max_files: The limit on the files and directories among a task's inputs, and likewise among its outputs.
+    """
+
+    directory: Path = Path("task-files")
+    reserve_bytes: int = 0
+    max_files: int = DEFAULT_MAX_FILES
 
 
 class TaskInput(Value):
@@ -71,22 +79,24 @@ class ResolvedInput(Value):
 
 
 class TaskFile(Value):
-    """A file or directory. `path` is relative, and empty only for the upload of a single file."""
+    """A file or directory. `path` is relative, and empty only for the upload of a single file.
+
+    A file has the hexadecimal `sha256` of its content, which begins `offset` bytes into the archive.
+    """
 
     path: str = Field(examples=["results/summary.csv"])
     type: FileType = "file"
     size_bytes: int = 0
     is_executable: StrictBoolean = False
+    sha256: str = ""
+    offset: int = 0
 
 
 class FileSet(Value):
-    """An upload, or the outputs of a task. Its content is that of its files, joined in their order.
-
-    `digest` is the SHA-256 of the list of files and the content. See `build_upload_id`.
-    """
+    """The index of an upload, or of the outputs of a task. `archive` names its file in `FileStorage`."""
 
     id: str
-    digest: str
+    archive: str
     project: str = DEFAULT_PROJECT
     files: tuple[TaskFile, ...]
 
@@ -94,6 +104,11 @@ class FileSet(Value):
     def size_bytes(self) -> int:
         """The size of its content."""
         return sum(file.size_bytes for file in self.files)
+
+    @property
+    def file_count(self) -> int:
+        """The number of its files, without directories."""
+        return sum(file.type == "file" for file in self.files)
 
 
 class TaskUpload(Value):
@@ -106,11 +121,10 @@ class TaskUpload(Value):
     expires_at: Timestamp
 
 
-def build_upload_id(project: str, digest: str) -> str:
+def build_upload_id(project: str, files: Iterable[TaskFile]) -> str:
     """Return the ID of an upload. Each project has its own copy, so an upload tells nothing about another's files."""
-    return (
-        digest if project == DEFAULT_PROJECT else hashlib.sha256(f"project {project} {digest}".encode()).hexdigest()
-    )
+    listing = "".join(f"{file.type} {file.sha256} {file.is_executable:d} {file.path}\n" for file in files)
+    return hashlib.sha256(f"{project}\n{listing}".encode()).hexdigest()
 
 
 def build_outputs_id(task_id: str) -> str:

@@ -625,10 +625,18 @@ class TaskFiles(Protocol):
                 to hold only files and directories, each after its parent.
         """
 
-    def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream the output directory of an exited instance as a tar archive with relative names.
 
-        Its content is untrusted. Symbolic links are never followed. Raises `NotFound`.
+        Its content is untrusted. Symbolic links are never followed. Unchanged files give the same archive again.
+
+        Args:
+            name: The instance.
+            offset: How many bytes of the archive the caller has. Unless it is zero, they are replaced by one chunk
+                with their SHA-256 as 32 bytes, which is that of the whole archive if that is shorter.
+
+        Raises:
+            NotFound: The instance or its output directory no longer exists.
         """
         ...
 

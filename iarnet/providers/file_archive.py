@@ -1,38 +1,133 @@
 """Tar archives of a task's files: reading untrusted ones, and writing ones that hold only files and directories."""
 
-import asyncio
 import errno
+import hashlib
 import io
 import tarfile
-from collections.abc import AsyncIterable, Iterable, Iterator
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from itertools import accumulate
+from pathlib import Path
 from tempfile import TemporaryFile, gettempdir
-from typing import IO, NamedTuple, cast
+from typing import IO, Any, NamedTuple, cast
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, PayloadTooLarge
-from iarnet.models.quantity import format_size
-from iarnet.models.task_files import FileLimits, TaskFile, is_safe_path
+from iarnet.models.task_files import TaskFile, is_safe_path
 
 CHUNK_BYTES = 1024 * 1024
 END_OF_ARCHIVE = bytes(2 * tarfile.BLOCKSIZE)
 
 _MAX_HEADER_BYTES = 6 * 1024
-_MAX_GLOBAL_HEADERS = 16
+_MAX_TRAILER_BYTES = 1024 * 1024
 _SHOWN_PATH_CHARS = 200
-
-
-class ArchivedFile(NamedTuple):
-    """A file, and the position of its content in an archive."""
-
-    file: TaskFile
-    offset: int = 0
 
 
 class ArchiveIndex(NamedTuple):
     """The files of an archive, sorted by path, and the printable names of the entries that were left out."""
 
-    entries: list[ArchivedFile]
+    files: list[TaskFile]
     skipped: list[str]
+
+
+class ArchiveReader:
+    """Lists and hashes the files of an untrusted, uncompressed archive while it is being written. Blocking.
+
+    A hard link becomes a copy. Symbolic links, devices, pipes and entries with unprintable or overlong names are left
+    out. Owners, times and all permissions except "executable" are dropped.
+
+    Attributes:
+        expected_bytes: The length that the archive has at least, according to the headers that have been read.
+    """
+
+    def __init__(self, archive: IO[bytes], max_files: int) -> None:
+        self.expected_bytes = 0
+        self._archive = archive
+        self._max_files = max_files
+        self._count = 0
+        self._has_ended = False
+        self._files: list[TaskFile] = []
+        self._skipped: list[str] = []
+        self._regular: dict[str, TaskFile] = {}
+        self._unhashed: TaskFile | None = None
+        self._digest, self._hashed_until = hashlib.sha256(), 0
+
+    def advance(self, length: int, *, is_complete: bool = False) -> None:
+        """Read what the first `length` bytes add. Raises as `finish`, as early as the problem is certain."""
+        while self._hash_content(length) and not self._has_ended:
+            if length - self.expected_bytes < _MAX_HEADER_BYTES and not is_complete:
+                return
+            if member := self._read_header():
+                self._add(member)
+        if length - self.expected_bytes > _MAX_TRAILER_BYTES:
+            raise _invalid_error("data follows its end")
+
+    def finish(self, length: int) -> ArchiveIndex:
+        """Return the index of the complete archive.
+
+        Raises:
+            InvalidInput: The archive is malformed or incomplete, or has a sparse file or a path that leads out of it.
+            PayloadTooLarge: It has too many files.
+        """
+        self.advance(length, is_complete=True)
+        if not self._has_ended:
+            raise _invalid_error("it is incomplete or malformed")
+        return ArchiveIndex(arrange_files(self._files, self._max_files), self._skipped)
+
+    def _read_header(self) -> tarfile.TarInfo | None:
+        # `tarfile` takes a damaged header or the end of the file for the end of the archive.
+        self._archive.seek(self.expected_bytes)
+        if self._archive.read(tarfile.BLOCKSIZE) == bytes(tarfile.BLOCKSIZE):
+            self._has_ended = True
+            return None
+        self._archive.seek(self.expected_bytes)
+        try:
+            reader = cast(IO[bytes], _HeaderReader(self._archive))
+            with tarfile.open(fileobj=reader, mode="r:", encoding="utf-8") as members:
+                member = next(iter(members), None)
+        except (tarfile.TarError, ValueError, IndexError, OverflowError):
+            raise _invalid_error("it is not an uncompressed tar archive") from None
+        if member is None or member.size < 0:
+            raise _invalid_error("it is incomplete or malformed")
+        size = 0 if member.isdir() or member.islnk() or member.issym() or member.isdev() else member.size
+        self.expected_bytes = member.offset_data + size + -size % tarfile.BLOCKSIZE
+        return member
+
+    def _add(self, member: tarfile.TarInfo) -> None:
+        _require_count(self._count, self._max_files)  # the entry for the directory itself is free
+        self._count += 1
+        path = _normalize_path(member.name)
+        if member.issparse():
+            raise _invalid_error(f"{_show_path(path)} is a sparse file")
+        if member.isreg():
+            self._digest, self._hashed_until = hashlib.sha256(), member.offset_data
+            self._unhashed = TaskFile(
+                path=path, size_bytes=member.size, is_executable=bool(member.mode & 0o100), offset=member.offset_data
+            )
+        elif member.islnk():
+            self._keep(path, self._regular.get(_normalize_path(member.linkname)))
+        elif path or not member.isdir():
+            self._keep(path, TaskFile(path=path, type="directory") if member.isdir() else None)
+
+    def _hash_content(self, length: int) -> bool:
+        """Hash what has arrived of the current file, and return whether the next header's position is reached."""
+        if file := self._unhashed:
+            end = file.offset + file.size_bytes
+            self._archive.seek(self._hashed_until)
+            for start in range(self._hashed_until, min(end, length), CHUNK_BYTES):
+                self._digest.update(self._archive.read(min(CHUNK_BYTES, end - start, length - start)))
+            self._hashed_until = min(end, length)
+            if end <= length:
+                self._regular[file.path] = file.model_copy(update={"sha256": self._digest.hexdigest()})
+                self._keep(file.path, self._regular[file.path])
+                self._unhashed = None
+        return self.expected_bytes <= length
+
+    def _keep(self, path: str, source: TaskFile | None) -> None:
+        if source and is_safe_path(path):
+            self._files.append(source.model_copy(update={"path": path}))
+        else:
+            self._skipped.append(_show_path(path))
 
 
 @contextmanager
@@ -48,56 +143,12 @@ def open_spool() -> Iterator[IO[bytes]]:
         raise InsufficientCapacity(message, where=gettempdir(), hint=hint) from None
 
 
-async def spool_stream(chunks: AsyncIterable[bytes], file: IO[bytes], limits: FileLimits) -> None:
-    """Write an archive or a single file to `file`. Raises `PayloadTooLarge` once it cannot be within the limits."""
-    room = limits.max_bytes + (limits.max_files + 2) * _MAX_HEADER_BYTES
-    async for chunk in chunks:
-        if (room := room - len(chunk)) < 0:
-            raise _too_large_error(f"more than {format_size(limits.max_bytes)}", "tasks.max_file_size")
-        await asyncio.to_thread(file.write, chunk)
-
-
-def read_index(archive: IO[bytes], limits: FileLimits) -> ArchiveIndex:
-    """List the files and directories of an untrusted, uncompressed archive. Blocking.
-
-    A hard link becomes a copy. Symbolic links, devices, pipes and entries with unprintable or overlong names are left
-    out. Owners, times and all permissions except "executable" are dropped.
-
-    Raises:
-        InvalidInput: The archive is malformed or incomplete, or has a sparse file or a path that leads out of it.
-        PayloadTooLarge: The files exceed the limits.
-    """
-    entries: list[ArchivedFile] = []
-    regular: dict[str, ArchivedFile] = {}
-    skipped: list[str] = []
-    for count, member in enumerate(_read_members(archive)):
-        _require_count(count, limits)  # the entry for the directory itself is free
-        path = _normalize_path(member.name)
-        if member.issparse():
-            raise _invalid_error(f"{_show_path(path)} is a sparse file")
-        if member.isreg():
-            file = TaskFile(path=path, size_bytes=member.size, is_executable=bool(member.mode & 0o100))
-            regular[path] = ArchivedFile(file, member.offset_data)
-        source = regular.get(_normalize_path(member.linkname) if member.islnk() else path)
-        if member.isdir() and not path:
-            continue
-        if member.isdir() and is_safe_path(path):
-            entries.append(ArchivedFile(TaskFile(path=path, type="directory")))
-        elif source and (member.isreg() or member.islnk()) and is_safe_path(path):
-            entries.append(ArchivedFile(source.file.model_copy(update={"path": path}), source.offset))
-        else:
-            skipped.append(_show_path(path))
-    offsets = {entry.file.path: entry.offset for entry in entries}
-    files = arrange_files([entry.file for entry in entries], limits)
-    return ArchiveIndex([ArchivedFile(file, offsets.get(file.path, 0)) for file in files], skipped)
-
-
-def arrange_files(files: Iterable[TaskFile], limits: FileLimits) -> list[TaskFile]:
+def arrange_files(files: Iterable[TaskFile], max_files: int) -> list[TaskFile]:
     """Return files sorted by path, with all their parent directories, and each directory once.
 
     Raises:
         InvalidInput: Two files have the same path, or a file has the path of a directory.
-        PayloadTooLarge: The files exceed the limits.
+        PayloadTooLarge: There are too many.
     """
     found: dict[str, TaskFile] = {}
     for file in files:
@@ -107,33 +158,32 @@ def arrange_files(files: Iterable[TaskFile], limits: FileLimits) -> list[TaskFil
         if file.path and "file" in (file.type, found[file.path].type):
             hint = "Give each file its own name."
             raise InvalidInput(f"More than one file has the path {file.path}.", where=file.path, hint=hint)
-        _require_count(len(found), limits)
-    require_size(sum(file.size_bytes for file in found.values()), limits)
+        _require_count(len(found), max_files)
     return [found[path] for path in sorted(found)]
 
 
-def require_size(size_bytes: int, limits: FileLimits) -> None:
-    """Raise `PayloadTooLarge` if files of this total size exceed the limit."""
-    if size_bytes > limits.max_bytes:
-        raise _too_large_error(f"more than {format_size(limits.max_bytes)}", "tasks.max_file_size")
+def open_archive(files: Iterable[tuple[TaskFile, Path]], mtime: int) -> IO[bytes]:
+    """Return a seekable archive of files, without copying them. Each is read from its `offset` in the given path.
+
+    The archive is the same whenever the arguments are. Reading it raises `OSError` if a path lacks the content.
+    """
+    parts: list[_Part] = []
+    for file, source in files:
+        header, padding = encode_header(file, mtime), encode_padding(file)
+        parts += (_Part(header, len(header)), _Part(source, file.size_bytes, file.offset))
+        parts.append(_Part(padding, len(padding)))
+    parts.append(_Part(END_OF_ARCHIVE, len(END_OF_ARCHIVE)))
+    return io.BufferedReader(_JoinedParts([part for part in parts if part.size]), CHUNK_BYTES)
 
 
-def read_content(archive: IO[bytes], entries: Iterable[ArchivedFile]) -> Iterator[bytes]:
-    """Yield the content of files, in chunks that never span two of them. Blocking."""
-    for file, offset in entries:
-        for start in range(0, file.size_bytes, CHUNK_BYTES):
-            archive.seek(offset + start)
-            yield archive.read(min(CHUNK_BYTES, file.size_bytes - start))
-
-
-def write_archive(source: IO[bytes], entries: Iterable[ArchivedFile], target: IO[bytes], mtime: int) -> None:
-    """Write the entries of `source` to a new archive, and rewind it. Blocking."""
-    for entry in entries:
-        target.write(encode_header(entry.file, mtime))
-        target.writelines(read_content(source, [entry]))
-        target.write(encode_padding(entry.file))
-    target.write(END_OF_ARCHIVE)
-    target.seek(0)
+def locate_files(files: Iterable[TaskFile], mtime: int) -> list[TaskFile]:
+    """Return files with the `offset` that each has in the result of `open_archive`."""
+    located, position = [], 0
+    for file in files:
+        position += len(encode_header(file, mtime))
+        located.append(file.model_copy(update={"offset": position}))
+        position += file.size_bytes + len(encode_padding(file))
+    return located
 
 
 def encode_header(file: TaskFile, mtime: int) -> bytes:
@@ -165,24 +215,55 @@ class _HeaderReader:
         return self._file.read(size)
 
 
-def _read_members(archive: IO[bytes]) -> Iterator[tarfile.TarInfo]:
-    length, end, reader = archive.seek(0, io.SEEK_END), 0, _HeaderReader(archive)
-    archive.seek(0)
-    try:
-        with tarfile.open(fileobj=cast(IO[bytes], reader), mode="r:", encoding="utf-8") as members:
-            for member in members:
-                size = member.size if member.isreg() and not member.issparse() else 0
-                end = member.offset_data + size + -size % tarfile.BLOCKSIZE
-                if member.size < 0 or end > length or len(members.pax_headers) > _MAX_GLOBAL_HEADERS:
-                    raise _invalid_error("it is incomplete or malformed")
-                yield member
-                reader.room = _MAX_HEADER_BYTES
-    except (tarfile.TarError, ValueError, IndexError, OverflowError):
-        raise _invalid_error("it is not an uncompressed tar archive") from None
-    # `tarfile` takes a damaged header or the end of the file for the end of the archive.
-    archive.seek(end)
-    if archive.read(tarfile.BLOCKSIZE) != bytes(tarfile.BLOCKSIZE):
-        raise _invalid_error("it is incomplete or malformed")
+class _Part(NamedTuple):
+    source: bytes | Path
+    size: int
+    offset: int = 0
+
+
+class _JoinedParts(io.RawIOBase):
+    """Reads parts as one file. Only one source is open at a time, because an array can have a thousand."""
+
+    def __init__(self, parts: list[_Part]) -> None:
+        self._parts = parts
+        self._starts = list(accumulate((part.size for part in parts), initial=0))
+        self._position = 0
+        self._source: tuple[Path, io.FileIO] | None = None
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        self._position = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._position, io.SEEK_END: self._starts[-1]}[whence]
+        return self._position
+
+    def readinto(self, buffer: Any) -> int:
+        if (index := bisect_right(self._starts, self._position) - 1) == len(self._parts):
+            return 0
+        (source, size, offset), skipped = self._parts[index], self._position - self._starts[index]
+        target = memoryview(buffer)[: size - skipped]
+        if isinstance(source, bytes):
+            target[:], count = source[skipped : skipped + len(target)], len(target)
+        elif not (count := self._open(source, offset + skipped).readinto(target) or 0):
+            raise OSError(errno.EIO, "The file is shorter than its index says", str(source))
+        self._position += count
+        return count
+
+    def close(self) -> None:
+        if self._source:
+            self._source[1].close()
+        super().close()
+
+    def _open(self, path: Path, offset: int) -> io.FileIO:
+        if self._source and self._source[0] != path:
+            self._source[1].close()
+            self._source = None
+        self._source = self._source or (path, io.FileIO(path))
+        self._source[1].seek(offset)
+        return self._source[1]
 
 
 def _normalize_path(name: str) -> str:
@@ -191,9 +272,10 @@ def _normalize_path(name: str) -> str:
     return "/".join(part for part in name.split("/") if part not in ("", "."))
 
 
-def _require_count(count: int, limits: FileLimits) -> None:
-    if count > limits.max_files:
-        raise _too_large_error(f"more than {limits.max_files} files and directories", "tasks.max_files")
+def _require_count(count: int, max_files: int) -> None:
+    if count > max_files:
+        message, hint = f"There are more than {max_files} files and directories.", "Raise tasks.max_files."
+        raise PayloadTooLarge(message, where="tasks.max_files", hint=hint)
 
 
 def _show_path(path: str) -> str:
@@ -203,8 +285,3 @@ def _show_path(path: str) -> str:
 def _invalid_error(problem: str) -> InvalidInput:
     hint = "Use an uncompressed tar archive of regular files and directories with relative names."
     return InvalidInput(f"The archive is invalid: {problem}.", where="archive", hint=hint)
-
-
-def _too_large_error(amount: str, setting: str) -> PayloadTooLarge:
-    hint = f"Use fewer or smaller files, or raise {setting}."
-    return PayloadTooLarge(f"The files exceed the limit: they hold {amount}.", where=setting, hint=hint)

@@ -81,6 +81,7 @@ FAULT_POINTS = MappingProxyType(
         "task.preempted": "victims marked, none of them stopped",
         "task.started": "instance started, task not marked as running",
         "task.staged": "inputs of a task staged, instance not deployed",
+        "task.collecting": "half of an archive of files received",
         "task.collected": "outputs of a task stored, but not recorded in the task",
         "task.decided": "outcome stored, instance not removed",
         "task.removed": "instance removed, lease not released",

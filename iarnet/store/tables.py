@@ -1062,18 +1062,9 @@ file_sets = Table(
     "file_sets",
     metadata,
     Column("id", Text, primary_key=True),
-    Column("size_bytes", BigInteger, nullable=False),
-    Column("is_complete", Boolean, nullable=False),
+    Column("archive", Text, nullable=False),
     Column("expires_at", UtcDateTime, nullable=False),
     Column("file_set", JsonDocument(FileSet), nullable=False),
-)
-
-file_chunks = Table(
-    "file_chunks",
-    metadata,
-    Column("file_set_id", Text, ForeignKey("file_sets.id", ondelete="CASCADE"), primary_key=True),
-    Column("position", Integer, primary_key=True, autoincrement=False),
-    Column("data", LargeBinary, nullable=False),
 )
 
 # A task refers to outputs before they exist, so `file_set_id` is no foreign key.

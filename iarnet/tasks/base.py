@@ -8,7 +8,7 @@ from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import Task, TaskNotice, TaskSpec
-from iarnet.models.task_files import FileLimits
+from iarnet.models.task_files import FileStorage
 from iarnet.providers.base import Provider
 
 
@@ -29,14 +29,13 @@ class TaskPolicy:
     timeout_s: float
     cleanup: bool
     max_log_bytes: int
-    file_limits: FileLimits
-    max_file_storage_bytes: int
     retention_s: float
     max_app_log_bytes: int = 0
     leaderless_s: float = 30.0
     failover_delay_s: float = 60.0
     gateway_ports: tuple[int, ...] = ()
     max_peer_priority: int = DEFAULT_MAX_PEER_PRIORITY
+    files: FileStorage = field(default_factory=FileStorage)
     placement: PlacementContext = field(default_factory=PlacementContext)
 
 
@@ -59,13 +58,16 @@ class OwnVolumes(Protocol):
 
 
 class TaskWorkflows(Protocol):
-    """The `RunTask` workflows. All methods raise `ProviderUnavailable` if Temporal does not respond."""
+    """The workflows of tasks. All methods raise `ProviderUnavailable` if Temporal does not respond."""
 
     async def notify(self, task: Task, notice: TaskNotice) -> None:
         """Signal a task's workflow, and start it unless it is running."""
 
     async def notify_existing(self, workflow_id: str, notice: TaskNotice) -> None:
         """Signal a workflow if it is still running."""
+
+    async def collect_outputs(self, task: Task, actor: str, *, replace: bool) -> None:
+        """Start a task's `CollectOutputs` workflow. One that is running is joined, or with `replace`, terminated."""
 
     async def list_open(self) -> set[str]:
         """Return the IDs of the running workflows. The newest may be missing."""

@@ -81,7 +81,7 @@ class TaskDispatcher:
         self.preemptor = TaskPreemptor(store.tasks, reservations, policy.node, clock, self.wake, on_preempt)
         self.turns = GroupTurns(self.wake, policy.leaderless_s)
         self._store = store
-        self._workflows = workflows
+        self.workflows = workflows
         self._policy = policy
         self._clock = clock
         self._contexts = PlacementContexts(store, policy.node, policy.placement)
@@ -152,7 +152,7 @@ class TaskDispatcher:
     async def restart_missing_workflows(self) -> None:
         """Start the workflow of each unfinished task that has none, for example because it was terminated."""
         if unfinished := await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES)):
-            running = await self._workflows.list_open()
+            running = await self.workflows.list_open()
             for task in (each for each in unfinished if each.workflow_id not in running):
                 if not (current := await self._store.tasks.get(task.id)).is_finished:
                     await self._send_notices([current])
@@ -160,11 +160,11 @@ class TaskDispatcher:
     async def end_orphaned_workflows(self) -> None:
         """Wake the workflow of each task that was deleted before its last notice was delivered, so that it ends."""
         unfinished = await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES))
-        for workflow_id in await self._workflows.list_open() - {task.workflow_id for task in unfinished}:
+        for workflow_id in await self.workflows.list_open() - {task.workflow_id for task in unfinished}:
             try:
                 await self._store.tasks.get(workflow_id.partition(".")[2])
             except NotFound:
-                await self._workflows.notify_existing(workflow_id, TaskNotice(node=self._policy.node))
+                await self.workflows.notify_existing(workflow_id, TaskNotice(node=self._policy.node))
 
     async def _build_snapshot(
         self, queued: Sequence[Task], pending: Mapping[str, str], projects: Iterable[str] = ()
@@ -302,7 +302,7 @@ class TaskDispatcher:
             node = (attempt and homes.get(attempt.provider_id)) or self._policy.node
             return TaskNotice(node=node, is_allocation=task.kind == "allocation")
 
-        await asyncio.gather(*(self._workflows.notify(task, build_notice(task)) for task in tasks))
+        await asyncio.gather(*(self.workflows.notify(task, build_notice(task)) for task in tasks))
 
     async def _run_pass(self) -> float | None:
         return None if await self.dispatch() else IDLE_S

@@ -1,16 +1,19 @@
-"""The files of tasks on their way into and out of the store: uploads, staging, collection and downloads."""
+"""The stored files of tasks: uploads, staging, downloads and deletion. `iarnet.tasks.outputs` collects outputs."""
 
 import asyncio
-import hashlib
-from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterable, Sequence
-from contextlib import aclosing, asynccontextmanager
+import io
+import re
+import time
+from collections.abc import AsyncIterable, AsyncIterator, Iterable, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta
-from typing import IO
+from datetime import timedelta
+from pathlib import Path
+from typing import IO, NamedTuple
 
-from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderError
+from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.task import Task, TaskOutputs
+from iarnet.models.task import Task
 from iarnet.models.task_files import (
     MAX_PATH_BYTES,
     FileSet,
@@ -23,19 +26,29 @@ from iarnet.models.task_files import (
     is_safe_path,
 )
 from iarnet.providers import file_archive
-from iarnet.providers.base import TaskFiles
-from iarnet.providers.file_archive import ArchivedFile
+from iarnet.providers.file_transfer import open_upload, translate_disk_errors
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 
 _UPLOAD_LIFETIME = timedelta(hours=1)
-_EXPORT_TIMEOUT_S = 1800.0
-_LISTED_SKIPPED = 20
+# Much longer than a transfer may be silent.
+_ORPHAN_AGE_S = 3600.0
+# Nothing else is ever deleted, because the directory may have other files.
+_ARCHIVE_NAME = re.compile(r"upload\.[0-9a-f]{32}|outputs\.(?P<task>[a-z0-9]+)\.[0-9]+\.[0-9]+")
+
+
+class Download(NamedTuple):
+    """A range of a file, which its receiver closes. `version` changes with the content."""
+
+    file: IO[bytes]
+    offset: int
+    size_bytes: int
+    version: str
 
 
 @dataclass
 class TaskFileService:
-    """Moves files between clients, the store and providers. No file is ever held in memory as a whole."""
+    """Moves files between clients, the node's directory and providers, without holding or copying any."""
 
     store: Store
     policy: TaskPolicy
@@ -52,34 +65,39 @@ class TaskFileService:
         """Store a file, or a directory that is given as a tar archive. In a project, equal content has one ID.
 
         Raises:
-            InvalidInput: The archive is malformed, or holds anything but files and directories.
-            PayloadTooLarge: The files exceed the limits.
-            InsufficientCapacity: The store has no room for them.
+            InvalidInput: The body stalls, or the archive is malformed or holds anything but files and directories.
+            PayloadTooLarge: There are too many files.
+            InsufficientCapacity: The disk has no room for them.
         """
-        limits, expires_at = self.policy.file_limits, self.clock() + _UPLOAD_LIFETIME
-        with file_archive.open_spool() as spool:
-            await file_archive.spool_stream(body, spool, limits)
-            if type == "file":
-                file_archive.require_size(spool.tell(), limits)
-                entries = [ArchivedFile(TaskFile(path="", size_bytes=spool.tell(), is_executable=is_executable))]
-            else:
-                entries, skipped = await asyncio.to_thread(file_archive.read_index, spool, limits)
-                if skipped:
-                    message = f"{skipped[0]} is not a regular file or directory with a printable name."
-                    raise InvalidInput(message, where=skipped[0], hint="Remove it, or replace a link with a copy.")
-            stored = await self._put("", project, spool, entries, expires_at)
-        count = _count_files(stored)
+        async with open_upload(self.policy.files) as incoming:
+            try:
+                if type == "file":
+                    files, skipped = [await incoming.receive_file(body, is_executable=is_executable)], list[str]()
+                else:
+                    files, skipped = await incoming.receive_archive(body)
+            except TimeoutError:
+                raise InvalidInput("The upload has stalled.", where="body", hint="Send it again.") from None
+            if skipped:
+                message = f"{skipped[0]} is not a regular file or directory with a printable name."
+                raise InvalidInput(message, where=skipped[0], hint="Remove it, or replace a link with a copy.")
+            id, expires_at = build_upload_id(project, files), self.clock() + _UPLOAD_LIFETIME
+            new = FileSet(id=id, archive=incoming.path.name, project=project, files=tuple(files))
+            incoming.is_kept = True  # a write that fails may still have been committed
+            stored = await self.store.task_files.put_upload(new, expires_at)
+            if not await asyncio.to_thread(self._has_content, stored):
+                stored = await self.store.task_files.put_upload(new, expires_at, replace=True)
+            incoming.is_kept = stored.archive == new.archive
         return TaskUpload(
-            id=stored.id, type=type, size_bytes=stored.size_bytes, file_count=count, expires_at=expires_at
+            id=id, type=type, size_bytes=stored.size_bytes, file_count=stored.file_count, expires_at=expires_at
         )
 
     async def check_inputs(self, tasks: Sequence[Task]) -> None:
         """Check the inputs of new tasks, as far as they exist.
 
         Raises:
-            NotFound: An upload or a task does not exist in their project.
+            NotFound: An upload or a task does not exist in their project, or the directory lacks its content.
             InvalidInput: Two inputs have the same path, or a task that is an input has no outputs.
-            PayloadTooLarge: The inputs of a task exceed the limits.
+            PayloadTooLarge: The inputs of a task have too many files.
         """
         submitted, project = {task.id: task for task in tasks}, tasks[0].project
         sources = {each.file_set for task in tasks for each in task.inputs}
@@ -95,43 +113,54 @@ class TaskFileService:
     @asynccontextmanager
     async def open_inputs(self, task: Task) -> AsyncIterator[IO[bytes]]:
         """Yield the archive of a task's input directory. Raises as `check_inputs`."""
-        file_sets, files = await self._load_inputs(task.inputs, task.project)
-        mtime = int(self.clock().timestamp())
-        with file_archive.open_spool() as spool:
-            directories = [file_archive.encode_header(file, mtime) for file in files if file.type == "directory"]
-            await asyncio.to_thread(spool.writelines, directories)
-            for file_set in file_sets:
-                regular = [file for file in file_set.files if file.type == "file"]
-                async for chunk in self._pack(file_set, regular, mtime):
-                    await asyncio.to_thread(spool.write, chunk)
-            spool.write(file_archive.END_OF_ARCHIVE)
-            spool.seek(0)
-            yield spool
+        files, mtime = await self._load_inputs(task.inputs, task.project), int(self.clock().timestamp())
+        with await asyncio.to_thread(file_archive.open_archive, files, mtime) as archive:
+            yield archive
 
-    async def collect_outputs(self, task: Task, provider: TaskFiles) -> TaskOutputs:
-        """Store the output directory of the task's exited instance. Idempotent. Raises as `upload` and providers."""
-        attempt, limits = task.attempts[-1], self.policy.file_limits
-        with file_archive.open_spool() as spool:
-            try:
-                async with (
-                    asyncio.timeout(_EXPORT_TIMEOUT_S),
-                    aclosing(provider.export_outputs(attempt.instance)) as tar,
-                ):
-                    await file_archive.spool_stream(tar, spool, limits)
-            except TimeoutError:
-                message = f"The transfer took longer than {_EXPORT_TIMEOUT_S:g} s."
-                raise ProviderError(message, where=attempt.provider_id, hint="Write smaller outputs.") from None
-            entries, skipped = await asyncio.to_thread(file_archive.read_index, spool, limits)
-            stored = await self._put(build_outputs_id(task.id), task.project, spool, entries, self.clock())
-        return TaskOutputs(
-            file_count=_count_files(stored),
-            size_bytes=stored.size_bytes,
-            skipped_count=len(skipped),
-            skipped=tuple(skipped[:_LISTED_SKIPPED]),
-        )
+    async def list_outputs(self, task: Task) -> list[TaskFile]:
+        """Return a task's outputs with their offsets in the archive of `open_outputs`.
 
-    async def get_outputs(self, task: Task) -> FileSet:
-        """Return a task's outputs. Raises `Conflict` until it has finished, and `NotFound` if it has none."""
+        Raises:
+            Conflict: The task has not finished.
+            NotFound: It has no outputs, or the directory lacks their content.
+        """
+        outputs = await self._get_outputs(task)
+        return await asyncio.to_thread(file_archive.locate_files, outputs.files, _get_mtime(task))
+
+    async def open_outputs(self, task: Task, path: str = "") -> Download:
+        """Return one of a task's output files, or without `path`, an archive of all. Raises as `list_outputs`."""
+        outputs = await self._get_outputs(task)
+        source = self.policy.files.directory / outputs.archive
+        if not path:
+            files = [(file, source) for file in outputs.files]
+            archive = await asyncio.to_thread(file_archive.open_archive, files, _get_mtime(task))
+            return Download(archive, 0, archive.seek(0, io.SEEK_END), outputs.archive)
+        if not (file := next((each for each in outputs.files if (each.path, each.type) == (path, "file")), None)):
+            hint = f"List the outputs with `iarnet tasks files {task.id}`."
+            raise NotFound(f"The outputs have no file {path!r}.", where="path", hint=hint)
+        with translate_disk_errors(self.policy.files):
+            return Download(source.open("rb"), file.offset, file.size_bytes, file.sha256)
+
+    async def delete_unused(self, removed: Iterable[Task] = ()) -> None:
+        """Delete the files that nothing refers to, and what was received of the outputs of removed tasks."""
+        partial = [build_archive_name(task) for task in removed if task.attempts and _has_failed_collection(task)]
+        if names := [*await self.store.task_files.delete_unused(self.clock()), *partial]:
+            await asyncio.to_thread(self._delete, names)
+
+    async def delete_orphans(self) -> None:
+        """Delete the files that a crash or a superseded attempt has left without an index."""
+        if not (old := await asyncio.to_thread(self._list_old_files)):
+            return
+        orphans = []
+        for name in old.keys() - await self.store.task_files.list_archives():
+            with suppress(NotFound):  # a collection may be resumed for as long as its attempt is the last
+                task = await self.store.tasks.get(old[name]) if old[name] else None
+                if task and task.attempts and build_archive_name(task) == name:
+                    continue
+            orphans.append(name)
+        await asyncio.to_thread(self._delete, orphans)
+
+    async def _get_outputs(self, task: Task) -> FileSet:
         if not task.spec.outputs:
             hint = "Submit it with `outputs: true`, or with `iarnet run --output DIR`."
             raise NotFound(f"Task {task.id} keeps no outputs.", where=task.id, hint=hint)
@@ -143,67 +172,70 @@ class TaskFileService:
             raise NotFound(message, where=task.id, hint=f"See `iarnet tasks logs {task.id}`.")
         if outputs.error:
             raise NotFound(outputs.error.message, where=task.id, hint=outputs.error.hint)
-        return await self.store.task_files.get(build_outputs_id(task.id), task.project)
+        return await self._get_file_set(build_outputs_id(task.id), task.project)
 
-    def read_file(self, file_set: FileSet, path: str) -> tuple[TaskFile, AsyncIterator[bytes]]:
-        """Return one file of a set and its content. Raises `NotFound`."""
-        start = 0
-        for file in file_set.files:
-            if file.path == path and file.type == "file":
-                return file, self.store.task_files.read(file_set.id, start, file.size_bytes)
-            start += file.size_bytes
-        hint = "List the outputs with `iarnet tasks files ID`."
-        raise NotFound(f"The outputs have no file {path!r}.", where="path", hint=hint)
-
-    async def read_archive(self, file_set: FileSet, modified_at: datetime) -> AsyncIterator[bytes]:
-        """Stream a set as a tar archive."""
-        async for chunk in self._pack(file_set, file_set.files, int(modified_at.timestamp())):
-            yield chunk
-        yield file_archive.END_OF_ARCHIVE
-
-    async def _put(
-        self, id: str, project: str, spool: IO[bytes], entries: list[ArchivedFile], expires_at: datetime
-    ) -> FileSet:
-        """Store files under `id`, or as an upload if it is empty."""
-        digest = await asyncio.to_thread(_compute_digest, spool, entries)
-        files = tuple(entry.file for entry in entries)
-        file_set = FileSet(id=id or build_upload_id(project, digest), digest=digest, project=project, files=files)
-        async with aclosing(_read_spool(spool, entries)) as content:
-            await self.store.task_files.put(file_set, content, expires_at, self.policy.max_file_storage_bytes)
+    async def _get_file_set(self, id: str, project: str) -> FileSet:
+        file_set = await self.store.task_files.get(id, project)
+        if not await asyncio.to_thread(self._has_content, file_set):
+            raise NotFound(
+                f"The content of the files {id} is missing or incomplete on node {self.policy.node}.",
+                where=str(self.policy.files.directory / file_set.archive),
+                hint="All processes that share a database must share tasks.directory, and a node's backup does not "
+                "include it. Restore the file, or create the files again.",
+            )
         return file_set
 
-    async def _load_inputs(
-        self, inputs: Iterable[ResolvedInput], project: str
-    ) -> tuple[list[FileSet], list[TaskFile]]:
-        """Return the sets with the paths that their files get, and all that the input directory will hold."""
-        file_sets: list[FileSet] = []
+    async def _load_inputs(self, inputs: Iterable[ResolvedInput], project: str) -> list[tuple[TaskFile, Path]]:
+        """Return all that the input directory will hold, with the archive that has the content of each file."""
+        directory, _, max_files = self.policy.files
         files: list[TaskFile] = []
+        sources: dict[str, Path] = {}
         for each in inputs:
-            file_set = await self.store.task_files.get(each.file_set, project)
-            moved = tuple(_move_file(file, each.name) for file in file_set.files)
-            file_sets.append(file_set.model_copy(update={"files": moved}))
+            file_set = await self._get_file_set(each.file_set, project)
+            moved = [_move_file(file, each.name) for file in file_set.files]
+            sources |= dict.fromkeys((file.path for file in moved), directory / file_set.archive)
             files += moved or [TaskFile(path=each.name, type="directory")]
-            if len(files) > 2 * self.policy.file_limits.max_files:  # before a large array has filled the memory
-                files = file_archive.arrange_files(files, self.policy.file_limits)
-        return file_sets, await asyncio.to_thread(file_archive.arrange_files, files, self.policy.file_limits)
+            if len(files) > 2 * max_files:  # before a large array has filled the memory
+                files = file_archive.arrange_files(files, max_files)
+        files = await asyncio.to_thread(file_archive.arrange_files, files, max_files)
+        return [(file, sources.get(file.path, directory)) for file in files]
 
-    async def _pack(self, file_set: FileSet, files: Iterable[TaskFile], mtime: int) -> AsyncIterator[bytes]:
-        """Stream the entries of an archive. `files` includes every file of the set that has content, in order."""
-        packed, unread = bytearray(), memoryview(b"")
-        async with aclosing(self.store.task_files.read(file_set.id, 0, file_set.size_bytes)) as content:
-            for file in files:
-                packed += file_archive.encode_header(file, mtime)
-                missing = file.size_bytes
-                while missing:
-                    unread = unread or memoryview(await anext(content))
-                    part, unread = unread[:missing], unread[missing:]
-                    packed += part
-                    missing -= len(part)
-                    if len(packed) >= file_archive.CHUNK_BYTES:
-                        yield bytes(packed)
-                        packed.clear()
-                packed += file_archive.encode_padding(file)
-        yield bytes(packed)
+    def _has_content(self, file_set: FileSet) -> bool:
+        end = max((file.offset + file.size_bytes for file in file_set.files), default=0)
+        with translate_disk_errors(self.policy.files), suppress(FileNotFoundError):
+            return (self.policy.files.directory / file_set.archive).stat().st_size >= end
+        return False
+
+    def _list_old_files(self) -> dict[str, str]:
+        """Return the archives that have not been written lately, each with its task's ID or ""."""
+        found = {}
+        for path in self.policy.files.directory.glob("*"):
+            with suppress(FileNotFoundError):
+                if (
+                    name := _ARCHIVE_NAME.fullmatch(path.name)
+                ) and time.time() - path.stat().st_mtime > _ORPHAN_AGE_S:
+                    found[path.name] = name["task"] or ""
+        return found
+
+    def _delete(self, names: Iterable[str]) -> None:
+        for name in names:
+            with suppress(OSError):  # one that remains is an orphan, and is tried again
+                (self.policy.files.directory / name).unlink()
+
+
+def build_archive_name(task: Task) -> str:
+    """Return the name of the file that receives the outputs of a task's last attempt, and of no other attempt."""
+    attempt = task.attempts[-1]
+    # The time distinguishes a removed task that had the same ID, whose outputs may still be an input.
+    return f"outputs.{task.id}.{attempt.number}.{attempt.assigned_at:%Y%m%d%H%M%S%f}"
+
+
+def _has_failed_collection(task: Task) -> bool:
+    return bool((outputs := task.attempts[-1].outputs) and outputs.error)
+
+
+def _get_mtime(task: Task) -> int:
+    return int((task.finished_at or task.created_at).timestamp())
 
 
 def _move_file(file: TaskFile, directory: str) -> TaskFile:
@@ -212,21 +244,3 @@ def _move_file(file: TaskFile, directory: str) -> TaskFile:
         message = f"The path of an input exceeds {MAX_PATH_BYTES} bytes." if path else "An input file has no name."
         raise InvalidInput(message, where="inputs", hint="Give the input a short name.")
     return file.model_copy(update={"path": path})
-
-
-def _count_files(file_set: FileSet) -> int:
-    return sum(file.type == "file" for file in file_set.files)
-
-
-def _compute_digest(spool: IO[bytes], entries: Sequence[ArchivedFile]) -> str:
-    listing = "".join(f"{f.type} {f.size_bytes} {f.is_executable:d} {f.path}\n" for f, _ in entries)
-    digest = hashlib.sha256(f"{listing}\n".encode())
-    for chunk in file_archive.read_content(spool, entries):
-        digest.update(chunk)
-    return digest.hexdigest()
-
-
-async def _read_spool(spool: IO[bytes], entries: Sequence[ArchivedFile]) -> AsyncGenerator[bytes, None]:
-    chunks = file_archive.read_content(spool, entries)
-    while chunk := await asyncio.to_thread(next, chunks, b""):
-        yield chunk

@@ -59,6 +59,7 @@ from iarnet.tasks.gang_watch import watch_gang
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.job_containers import JobContainers, PrepareStart
 from iarnet.tasks.log_collector import TaskLogCollector
+from iarnet.tasks.outputs import OutputCollector
 from iarnet.tasks.own_volume import (
     adopt_mounted_volume,
     drop_pending_volume,
@@ -117,6 +118,7 @@ class TaskRunner:
             max_app_bytes=self.policy.max_app_log_bytes,
         )
         self._files = TaskFileService(self.store, self.policy, self.clock)
+        self.outputs = OutputCollector(self.store, self.providers, self.secrets, self.janitor, self.policy)
         self._holder = AllocationHolder(self.store, self.providers, self.dispatcher, self.clock, self._get_tick_s)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._overdue_since: dict[str, float] = {}
@@ -200,7 +202,11 @@ class TaskRunner:
         if until != "collect" and (needs_copy or lifecycle.awaits_outputs(task)):
             return task
         if lifecycle.awaits_outputs(task):
-            task = await self._collect_outputs(task, provider)
+            task = await self.outputs.collect(task, provider)
+            if not task.active_attempt or task.active_attempt.instance != name:  # another process has ended it
+                return task
+        if task.attempts[-1].holds_outputs:
+            return await self._end(task)
         has_exited = task.attempts[-1].exit_code is not None
         is_retained = has_exited and not task.spec.cleanup and not lifecycle.will_retry(task)
         is_retained |= has_exited and task.attempts[-1].was_filling_disk and not task.job
@@ -433,18 +439,6 @@ class TaskRunner:
         message, hint = f"The task did not finish within {limit:g} s.", "Set a longer timeout, or 0 for none."
         return "timed_out", TaskError(code="TimedOut", message=message, where="timeout_s", hint=hint)
 
-    async def _collect_outputs(self, task: Task, provider: Provider) -> Task:
-        try:
-            outputs = await self._files.collect_outputs(task, require_task_files(provider))
-        except (ProviderUnavailable, StoreUnavailable):
-            raise
-        except IarnetError as error:
-            if provider.info.node_id and isinstance(error, Forbidden):  # until the owner allows remote access again
-                raise
-            outputs = lifecycle.describe_lost_outputs(self._describe_error(task, error))
-        fault_injection.crash_if_fault_armed("task.collected")
-        return await self.store.tasks.update(task.id, lambda current: lifecycle.record_outputs(current, outputs))
-
     async def _handle_outage(self, task_id: str, error: IarnetError) -> Task:
         """End an attempt on a provider that is gone, if nothing is gained by waiting for it. Otherwise raise.
 
@@ -466,6 +460,8 @@ class TaskRunner:
         )
         volumes = await load_volume_statuses(self.store, [task], states)
         obstacle = find_failover_obstacle(task, volumes.get(task.project, {}))
+        if lifecycle.awaits_outputs(task):
+            obstacle = "It has the task's outputs. Stop the task to collect them later."
         is_leaving = state and self._is_failover_due(task, state) and not obstacle
         if state is None or is_over or is_replaced or is_leaving:
             message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
@@ -474,8 +470,7 @@ class TaskRunner:
             hint = "If the instance still exists, it is removed when the provider returns."
             lost = TaskError(code=error.code, message=message, where=id, hint=hint)
             if lifecycle.awaits_outputs(task):
-                outputs = lifecycle.describe_lost_outputs(lost)
-                await self.store.tasks.update(task_id, lambda current: lifecycle.record_outputs(current, outputs))
+                await self.outputs.record_failure(task, ProviderUnavailable(error.message, where=id, hint=error.hint))
             return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
         advice = obstacle or f"The {task.kind} moves if that continues for {self.policy.failover_delay_s:g} s."
         message = f"Waiting for provider {id}, which does not respond. {advice}"

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from secrets import token_hex
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, PortTaken, ProviderUnavailable
@@ -19,6 +20,7 @@ from iarnet.providers.base import Providers
 from iarnet.runtime.controllers import Controller
 from iarnet.scheduling.placement.machines import list_possible_machines
 from iarnet.scheduling.queue.allocation_lifecycle import has_expired
+from iarnet.scheduling.queue.output_lifecycle import set_collecting
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.scheduling.queue.task_queue import require_possible_fit
@@ -35,6 +37,7 @@ from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.own_volume import get_volume_state
 
 _MAINTENANCE_INTERVAL_S = 30.0
+_ORPHAN_INTERVAL_S = 3600.0
 _MIN_POLL_S, _MAX_POLL_S = 0.03, 0.25
 _LOG_PAGE_LINES = 1000
 
@@ -56,6 +59,7 @@ class TaskService:
         self.files = TaskFileService(self.store, self.policy, self.clock)
         self.allocations = AllocationService(self.store, self.clock)
         self.claims_changed = asyncio.Event()
+        self._orphans_due_at = float("-inf")
 
     async def submit(
         self, submission: TaskSubmission, actor: str, project: str = DEFAULT_PROJECT, *, key: str | None = None
@@ -149,8 +153,26 @@ class TaskService:
         """Delete a task, its log, files, volume and instance. Raises `NotFound`, or `Conflict` until it ends."""
         task = await self.store.tasks.delete(task_id)
         if task.spec.uses_files:
-            await self.store.task_files.delete_unused(self.clock())
+            await self.files.delete_unused([task])
         await self._remove_instance(task)
+
+    async def collect_outputs(self, task_id: str, actor: str) -> Task:
+        """Have the outputs of a finished task collected again, if they are still in its instance, and return it.
+
+        Raises:
+            NotFound: The task does not exist.
+            ProviderUnavailable: Temporal does not respond.
+        """
+        before = await self.store.tasks.get(task_id)
+        task = await self.store.tasks.update(task_id, partial(set_collecting, is_collecting=True))
+        if task.is_finished and task.attempts and task.attempts[-1].holds_outputs:
+            is_new = task != before  # a workflow that is still open has then recorded its result
+            try:
+                await self.dispatcher.workflows.collect_outputs(task, actor, replace=is_new)
+            except ProviderUnavailable:
+                await self.store.tasks.update(task_id, partial(set_collecting, is_collecting=not is_new))
+                raise
+        return task
 
     async def follow(self, task_id: str, after: int) -> AsyncIterator[TaskLogLine | Task]:
         """Yield the lines after an offset, and the task whenever its state or message changes, until it has ended."""
@@ -176,9 +198,13 @@ class TaskService:
         return Controller("task-maintenance", self._maintain, scope="store", interval_s=_MAINTENANCE_INTERVAL_S)
 
     async def _maintain(self) -> None:
-        for task in await self.store.tasks.delete_finished(self.clock() - timedelta(seconds=self.policy.retention_s)):
+        expired = await self.store.tasks.delete_finished(self.clock() - timedelta(seconds=self.policy.retention_s))
+        for task in expired:
             await self._remove_instance(task)
-        await self.store.task_files.delete_unused(self.clock())
+        await self.files.delete_unused(expired)
+        if time.monotonic() >= self._orphans_due_at:
+            self._orphans_due_at = time.monotonic() + _ORPHAN_INTERVAL_S
+            await self.files.delete_orphans()
         await self.dispatcher.restart_missing_workflows()
         await self.dispatcher.end_orphaned_workflows()
 

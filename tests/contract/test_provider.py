@@ -1,6 +1,7 @@
 """The contract of `iarnet/providers/base.py`, which every provider must fulfill."""
 
 import asyncio
+import hashlib
 import io
 import tarfile
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -438,7 +439,11 @@ async def test_job_reads_its_inputs_and_its_outputs_are_exported(harness: Provid
     restarted = harness.restarted()
     await restarted.check_health()
     exported = [chunk async for chunk in require_task_files(restarted).export_outputs(spec.name)]
-    assert unpack_files(b"".join(exported)) == {"b/copy": content}
+    archive = b"".join(exported)
+    assert unpack_files(archive) == {"b/copy": content}
+    for offset in (100_001, len(archive) + 1):
+        digest, *rest = [chunk async for chunk in files.export_outputs(spec.name, offset)]
+        assert (digest, b"".join(rest)) == (hashlib.sha256(archive[:offset]).digest(), archive[offset:])
     await harness.provider.remove(spec.name, 1)
     with pytest.raises(NotFound):
         await anext(files.export_outputs(spec.name))

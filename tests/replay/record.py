@@ -36,7 +36,7 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.gossip_state import wait_for_cursor
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import Repository, repository
-from tests.support.node.tasks import describe_script, submit
+from tests.support.node.tasks import block_task_files, describe_script, submit, wait_for_end
 from tests.support.node.temporal_client import connect_client
 from tests.support.ports import find_free_address
 from tests.support.providers.cloud import get_pool, run_ec2
@@ -261,6 +261,15 @@ async def record_bindings(recorder: Recorder) -> None:
 async def record_tasks(recorder: Recorder) -> None:
     for name, spec in (("good", describe_script("true")), ("failed", describe_script("exit 1", retries=1))):
         await recorder.run(f"RunTask-{name}", "RunTask", f"task.{name}", {"id": name, "spec": spec})
+    await record_collection(recorder)
+
+
+async def record_collection(recorder: Recorder) -> None:
+    with block_task_files(recorder.running):
+        (id,) = submit(recorder.running, describe_script("touch $IARNET_OUTPUT_DIR/result", outputs=True))
+        await asyncio.to_thread(wait_for_end, recorder.running, id)
+        await recorder.run("CollectOutputs-failed", "CollectOutputs", f"task-outputs.{id}", {"id": id})
+    await recorder.run("CollectOutputs-good", "CollectOutputs", f"task-outputs.{id}", {"id": id})
 
 
 async def record_built_task(recorder: Recorder) -> None:

@@ -1,13 +1,14 @@
 """The owner's side of other members' tasks, with a real Docker engine, store and Temporal server."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from temporalio.client import Client
 
 from iarnet.errors import InsufficientCapacity, ProviderRefused
-from iarnet.federation.sharing import scoped_provider
+from iarnet.federation.sharing import leases, scoped_provider
 from iarnet.models.gang import GangNetwork
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
@@ -55,6 +56,29 @@ async def test_reservation_outlasts_checks_and_its_release_wakes_a_waiting_borro
         await waiting
         await bob.reserve_task(name, _SMALL)
         assert await list_reserved_mib(node) == [8]
+
+
+@pytest.mark.slow
+async def test_exited_task_of_a_silent_borrower_outlasts_its_running_ones(
+    client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def list_states() -> list[str]:
+        return sorted(each.state for each in await ann.provider.list_instances("", TASK_APP))
+
+    async def has_exited() -> bool:
+        return await list_states() == ["exited", "running"]
+
+    async with open_owner(client, tmp_path) as node, node.run():
+        ann = await node.get_scope()
+        await ann.provider.ensure_image(IMAGE)
+        await ann.deploy(build_task_spec("a", "true"), {})
+        await ann.deploy(build_task_spec("b", "sleep", "600"), {})
+        await until(has_exited)
+        monkeypatch.setattr(leases, "TASK_SILENCE_S", 0.0)
+        assert await node.leases.check(id := ann.scope.derive_lease_id(TASK_APP))
+        assert await list_states() == ["exited"]
+        monkeypatch.setattr(node.leases, "policy", replace(node.leases.policy, task_retention_s=0))
+        assert (await node.leases.check(id), await list_states()) == (None, [])
 
 
 @pytest.mark.slow

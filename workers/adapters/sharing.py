@@ -65,6 +65,7 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         network_pool=settings.docker.network_pool,
         builds=sharing.builds,
         workloads=sharing.workloads,
-        files=settings.tasks.file_limits,
+        files=settings.task_file_storage,
+        task_retention_s=settings.tasks.retention_s,
         devices=sharing.devices,
     )

@@ -49,6 +49,7 @@ def create_task_service(
     policy = replace(
         policy,
         placement=settings.placement_context,
+        files=settings.task_file_storage,
         gateway_ports=settings.gateway.reserved_ports,
         max_peer_priority=settings.sharing.max_priority,
     )
@@ -81,8 +82,6 @@ def create_task_policy(tasks: TaskSettings, *, node: str, owner: str, shares_sto
         timeout_s=tasks.timeout_s,
         cleanup=tasks.cleanup,
         max_log_bytes=tasks.max_log_bytes,
-        file_limits=tasks.file_limits,
-        max_file_storage_bytes=tasks.max_file_storage_bytes,
         retention_s=tasks.retention_s,
         failover_delay_s=tasks.failover_delay_s,
     )

@@ -4,6 +4,7 @@ from functools import partial
 
 from activities.jobs import JobActivities
 from activities.machines import ensure_machine_workflow
+from activities.task_outputs import TaskOutputActivities
 from activities.tasks import TaskActivities
 from iarnet.data.backups.checkpoints import CheckpointStore
 from iarnet.data.volumes.copies import VolumeCopies
@@ -62,10 +63,22 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
     claims = ClaimController(service, forwarder)
     schedules = create_job_controller(jobs, node.client)
     ticks = JobActivities(jobs)
+    outputs = TaskOutputActivities(runner.outputs)
     scaler = PoolScaler(node.store, dispatcher, partial(ensure_machine_workflow, node.client), node.clock)
     return Wiring(
-        shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, ticks.start_due_runs],
-        watches=[tasks.prepare_task_attempt, tasks.run_task_attempt, tasks.collect_task_attempt],
+        shared=[
+            tasks.submit_task,
+            tasks.submit_claim,
+            tasks.stop_task,
+            ticks.start_due_runs,
+            outputs.request_collection,
+        ],
+        watches=[
+            tasks.prepare_task_attempt,
+            tasks.run_task_attempt,
+            tasks.collect_task_attempt,
+            outputs.repeat_collection,
+        ],
         builds=[tasks.build_task_image],
         peer_methods=[node.machines.register],
         controllers={

@@ -41,7 +41,7 @@ persistence:
   size: 10Gi
   storageClass: ""
 
-# Servers that replace the volume.
+# Servers that replace the volume, except for the files of tasks.
 external:
   # HOST:PORT of a Temporal frontend.
   temporalAddress: ""
@@ -52,6 +52,9 @@ external:
   temporalUiImage: temporalio/ui:2.54.1
   # A Secret with the keys database-url (postgresql://...), secrets.key and token.
   existingSecret: ""
+  # A ReadWriteMany claim for the uploads and outputs of tasks. Without it, each replica gets a volume as in
+  # `persistence`, and cannot read the files of the others.
+  taskFilesClaim: ""
 
 rbac:
   # Also grant read access to nodes and to all pods, from which placement computes the free capacity,

@@ -8,6 +8,7 @@ import typer
 from iarnet.cli.arguments import parse_key_values
 from iarnet.cli.option_groups import expand_options
 from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.task_download import save_outputs
 from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options, render_template
 from iarnet.cli.task_run import (
     DetachTasksOption,
@@ -20,7 +21,7 @@ from iarnet.cli.task_run import (
     submit_detached,
 )
 from iarnet.cli.task_sources import SourceOptions
-from iarnet.cli.task_transfer import parse_input_options, save_outputs
+from iarnet.cli.task_transfer import parse_input_options
 from iarnet.cli.vm_options import BootTimeoutOption, CloudInitOption, PublishOption, parse_vm_options
 from iarnet.cli.workload_options import WorkloadOptions
 from iarnet.errors import InvalidInput

@@ -7,7 +7,8 @@ import typer
 from iarnet.cli.commands.tasks import TaskArgument, fetch_task
 from iarnet.cli.directory_files import mark_output_directory
 from iarnet.cli.session import get_session
-from iarnet.cli.task_transfer import download_outputs, report_skipped_outputs, resolve_local_path
+from iarnet.cli.task_download import download_outputs, report_skipped_outputs
+from iarnet.cli.task_transfer import resolve_local_path
 from iarnet.models.quantity import format_size
 
 
@@ -39,7 +40,8 @@ def download_task_files(
 ) -> None:
     """Download a finished task's output files.
 
-    Files that exist in the target directory are replaced.
+    Files in the target directory are replaced if they differ, and an interrupted download is resumed.
+    Outputs that the node could not collect are collected again first.
     """
     session = get_session(ctx)
     task = fetch_task(session, task_id)

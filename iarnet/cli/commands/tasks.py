@@ -13,6 +13,7 @@ from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_client import TaskClient, TaskEvent
+from iarnet.cli.task_download import save_outputs
 from iarnet.cli.task_output import TaskPrinter, compute_start_offset, format_ports, format_task_label
 from iarnet.cli.task_run import (
     DetachTasksOption,
@@ -24,7 +25,6 @@ from iarnet.cli.task_run import (
     run_attached,
     submit_detached,
 )
-from iarnet.cli.task_transfer import save_outputs
 from iarnet.errors import InvalidInput
 from iarnet.models.own_volume import OwnVolume
 from iarnet.models.quantity import format_bandwidth, format_milli_units, format_size, format_uptime

@@ -3475,6 +3475,8 @@ class TaskFile(TypedDict):
     type: NotRequired[Literal['file', 'directory']]
     size_bytes: NotRequired[int]
     is_executable: NotRequired[bool]
+    sha256: NotRequired[str]
+    offset: NotRequired[int]
 
 
 @final
@@ -3511,6 +3513,8 @@ class TaskOutputs(TypedDict):
     skipped_count: NotRequired[int]
     skipped: NotRequired[list[str]]
     error: NotRequired[TaskError | None]
+    is_retained: NotRequired[bool]
+    is_collecting: NotRequired[bool]
 
 
 @final

@@ -127,10 +127,10 @@ class ControlledProvider:
         """Keep an instance's stopped container."""
         await require_written_files(self._provider).keep_container(await self._require_instance(name), epoch, id)
 
-    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    async def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream an instance's outputs."""
         await self._require_instance(name)
-        async with _closing(require_task_files(self._provider).export_outputs(name)) as chunks:
+        async with _closing(require_task_files(self._provider).export_outputs(name, offset)) as chunks:
             async for chunk in chunks:
                 yield chunk
 

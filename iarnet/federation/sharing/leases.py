@@ -29,7 +29,7 @@ from iarnet.models.preemption import Preemption
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import (
     RESERVATION_S,
-    TASK_RETENTION_S,
+    TASK_SILENCE_S,
     PeerLease,
     PeerLeaseState,
     PeerLeaseStatus,
@@ -306,6 +306,8 @@ class LeaseService:
                     # The borrower may release them earlier, which is not signaled.
                     soon = self._clock() + timedelta(seconds=RESERVATION_S)
                     return min(soon, max(each.expires_at or soon for each in held))
+                if kept_until := await self._keep_task_results(lease, partition):
+                    return kept_until
                 silence = f"had no contact from its controller since {self._get_contact(lease):%Y-%m-%d %H:%M:%S} UTC"
                 lease = await self._end(lease, "abandoned" if lease.state == "active" else "expired", silence)
             await self._clean_up(lease, partition)
@@ -458,12 +460,32 @@ class LeaseService:
             return await self._save(lease, state="active", epoch=max(each.epoch for each in instances))
         return lease
 
+    async def _keep_task_results(self, lease: PeerLease, partition: Partition) -> datetime | None:
+        """Remove the running tasks of an overdue lease, and return until when it keeps those that have exited."""
+        if not (kept_until := self._get_results_deadline(lease)):
+            return None
+        instances = await partition.provider.list_instances(partition.owner, lease.app)
+        if len(running := [each.name for each in instances if each.state != "exited"]) == len(instances):
+            return None
+        for name in running:
+            await partition.remove_instance(lease.app, name)
+        await self.accounting.release(lease, running)
+        return min(kept_until, self._clock() + _REVIEW_INTERVAL)
+
+    def _get_results_deadline(self, lease: PeerLease) -> datetime | None:
+        """Return until when an overdue lease keeps its exited tasks, or None if it does not or is not overdue."""
+        deadline = self._get_deadline(lease)
+        if not (deadline and is_task_app(lease.app)) or self.policy.abandon_after_s or lease.state != "active":
+            return None
+        kept_until = self._get_contact(lease) + timedelta(seconds=self.policy.task_retention_s)
+        return kept_until if deadline <= self._clock() < kept_until else None
+
     def _get_contact(self, lease: PeerLease) -> datetime:
         return max(lease.renewed_at, self._contacts.get((lease.scope, lease.controller_id), lease.renewed_at))
 
     def _get_deadline(self, lease: PeerLease) -> datetime | None:
         """Return when an open lease ends, if ever. After a restart of this node, the controller gets some time."""
-        limit_s = self.policy.abandon_after_s or (TASK_RETENTION_S if is_task_app(lease.app) else None)
+        limit_s = self.policy.abandon_after_s or (TASK_SILENCE_S if is_task_app(lease.app) else None)
         if lease.state == "reserved":
             limit_s = min(limit_s or inf, RESERVATION_S)
         if limit_s is None:
@@ -524,7 +546,7 @@ class LeaseService:
             resources=sum_resources(entries),
             volumes=volumes,
             restart_problems=self.restart_problems.get(lease.id, {}),
-            expires_at=self._get_deadline(lease) if lease.is_open else None,
+            expires_at=(self._get_results_deadline(lease) or self._get_deadline(lease)) if lease.is_open else None,
         )
 
     async def _require(self, lease_id: str) -> PeerLease:

@@ -117,7 +117,7 @@ class MemberScope:
         self.leases = leases
         self.partition = leases.partitions.get(scope)
         self.owner = self.partition.owner
-        self.file_limits = leases.policy.files
+        self.file_storage = leases.policy.files
         self.transfer_slots = self.partition.transfer_slots
         self._member = member
         self._controllers = controllers
@@ -457,9 +457,9 @@ class ScopedProvider:
         """Keep the stopped container of one of the scope's instances, and release its resources."""
         await run_to_completion(self._keep_container(_require_instance_name(name), _require_epoch(epoch), id))
 
-    def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream the outputs of one of the scope's instances. Its inputs are staged by `MemberScope.deploy`."""
-        return require_task_files(self._provider).export_outputs(_require_instance_name(name))
+        return require_task_files(self._provider).export_outputs(_require_instance_name(name), offset)
 
     async def stop(self, name: str) -> bool:
         """Stop one of the scope's instances. It keeps its resources, so that the borrower can restart it."""

@@ -92,6 +92,7 @@ from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.docker_engine.errors import is_container_start_failure, parse_conflicting_port
 from iarnet.providers.docker_engine.image_ownership import find_image_access_problem
 from iarnet.providers.docker_engine.registries import CredentialLookup, find_no_credential
+from iarnet.providers.file_transfer import skip_prefix
 from iarnet.providers.readiness import poll_until_ready
 from iarnet.providers.staged_inputs import StagedInputs
 from iarnet.providers.storage import add_storage_usage
@@ -367,12 +368,11 @@ class DockerProvider:
         """Keep the archive for `deploy`, which copies it into the container before it starts."""
         self._staged.add(spec.name, inputs)
 
-    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    async def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream the container's output directory, as `docker cp` does."""
         id = (await self._require_container(name))["Id"]
-        async with aclosing(
-            self._slow_engine.stream(lambda c: task_files.open_outputs(c, id), max_buffered=8)
-        ) as tar:
+        archive = self._slow_engine.stream(lambda c: task_files.open_outputs(c, id), max_buffered=4)
+        async with aclosing(skip_prefix(archive, offset)) as tar:
             async for chunk in tar:
                 yield chunk
 

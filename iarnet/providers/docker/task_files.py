@@ -5,11 +5,12 @@ them on any engine, without a program in the image.
 """
 
 import tarfile
+from collections.abc import Iterator
 from typing import IO
 
 import docker
 
-from iarnet.errors import InstanceFailed
+from iarnet.errors import NotFound
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE
 from iarnet.providers.docker.container_archive import ArchiveEntry, ContainerArchive
 from iarnet.providers.docker_engine.raw_requests import open_engine_stream, send_engine_request
@@ -31,19 +32,30 @@ def copy_inputs(client: docker.APIClient, id: str, inputs: IO[bytes]) -> None:
 
 
 def open_outputs(client: docker.APIClient, id: str) -> BlockingStream[bytes]:
-    """Return the archive of a container's output directory. Raises `InstanceFailed` if that is no directory."""
+    """Return the archive of a container's output directory. Raises `NotFound` if that is no directory."""
     if not ContainerArchive(client, id).is_directory(_OUTPUTS):
         message = "The task has removed or replaced its output directory."
-        raise InstanceFailed(message, where=_OUTPUTS, hint=f"Write files into ${OUTPUT_DIR_VARIABLE}, and keep it.")
+        raise NotFound(message, where=_OUTPUTS, hint=f"Write files into ${OUTPUT_DIR_VARIABLE}, and keep it.")
     return open_engine_stream(
         client,
         "GET",
         f"/containers/{id}/archive",
-        lambda response: response.iter_content(_CHUNK_BYTES),
+        lambda response: _join_chunks(response.iter_content(_CHUNK_BYTES)),
         strict=True,
         params={"path": f"{_OUTPUTS}/."},
         headers={"Accept-Encoding": "identity"},
     )
+
+
+def _join_chunks(chunks: Iterator[bytes]) -> Iterator[bytes]:
+    """Join the engine's chunks of 32 KiB, each of which would otherwise wake the event loop."""
+    joined = bytearray()
+    for chunk in chunks:
+        joined += chunk
+        if len(joined) >= _CHUNK_BYTES:
+            yield bytes(joined)
+            joined.clear()
+    yield bytes(joined)
 
 
 def _create_directory_entry(path: str, mode: int) -> ArchiveEntry:

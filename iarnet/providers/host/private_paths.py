@@ -21,6 +21,7 @@ def list_private_paths(settings: Settings, config_files: Sequence[Path]) -> tupl
     urls = (settings.docker.host, *default_docker_sockets(Path.home(), os.getuid()))
     paths = [settings.data_dir, settings.workspace_dir, *config_files, *_list_credential_files(settings)]
     paths += [Path(url.removeprefix("unix://")) for url in urls if url.startswith("unix://")]
+    paths.append(settings.task_file_storage.directory)
     if not settings.shares_store:
         paths.append(Path(settings.database_url.partition(":///")[2].partition("?")[0] or settings.data_dir))
     return tuple(path.absolute() for path in (*paths, SERVICE_ACCOUNT_DIRECTORY))

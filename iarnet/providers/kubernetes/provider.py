@@ -204,11 +204,11 @@ class KubernetesProvider(NativeServicesMixin):
         """Keep the archive until `deploy` has a pod to copy it into."""
         self._inputs.add(spec.name, inputs)
 
-    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    async def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream the output directory of an exited task from its pod."""
         view = await watch_workloads(self.cluster)
         self._require_workload(view, name)
-        async with aclosing(stream_outputs(view, name)) as chunks:
+        async with aclosing(stream_outputs(view, name, offset)) as chunks:
             async for chunk in chunks:
                 yield chunk
 

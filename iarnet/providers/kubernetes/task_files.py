@@ -5,14 +5,16 @@ container keeps the pod alive until its outputs have been read. Both run `tar`, 
 """
 
 import asyncio
+import re
 from collections.abc import AsyncGenerator, Sequence
-from contextlib import closing, suppress
+from contextlib import aclosing, closing, suppress
 from typing import IO
 
-from iarnet.errors import IarnetError, InstanceFailed
+from iarnet.errors import IarnetError, InstanceFailed, NotFound
 from iarnet.models.instance import ExecResult
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE
 from iarnet.providers.exec_result import collect_exec_result
+from iarnet.providers.file_transfer import SILENCE_TIMEOUT_S
 from iarnet.providers.kubernetes.cluster import is_terminating
 from iarnet.providers.kubernetes.controllers import Workload, is_finished
 from iarnet.providers.kubernetes.exec import open_exec_session
@@ -29,6 +31,13 @@ _AWAIT_INPUTS = ("sh", "-c", "trap 'exit 143' TERM; until [ -e \"$0\" ]; do slee
 _KEEP_ALIVE = ("sh", "-c", "trap 'exit 143' TERM; while :; do sleep 86400 & wait; done")
 # Once the marker exists, the task may start at any moment, so its files must not be written again.
 _EXTRACT = ("sh", "-c", '[ -e "$0" ] || exec tar -x -o -f - -C "$1"', _MARKER, _INPUTS)
+# Prints the line of `sha256sum` in place of the first bytes, so they stay in the pod. `head` would read ahead.
+_RESUME_SCRIPT = """
+set -o pipefail
+tar -c -f - -C "$0" . | { dd bs=1M count="$1" iflag=count_bytes,fullblock 2>/dev/null | sha256sum; cat; }
+"""
+_DIGEST_LINE = re.compile(rb"([0-9a-f]{64})  -\n")
+_DIGEST_LINE_BYTES = 68
 # The containers share a PID namespace, in which only the first process of each has no parent.
 _SIGNAL_SCRIPT = """
 for status in `grep -ls '^PPid:[[:space:]]*0$' /proc/[0-9]*/status`; do
@@ -41,7 +50,6 @@ _RESOURCES = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "5
 _NOBODY = 65534
 _CHUNK_BYTES = 1 << 20
 _MAX_ERROR_BYTES = 500
-_TRANSFER_TIMEOUT_S = 600.0
 _STATUS_TIMEOUT_S = 60.0
 
 
@@ -87,13 +95,12 @@ async def copy_inputs(view: WorkloadView, name: str, inputs: IO[bytes]) -> None:
     if (pod := find_waiting_pod()) is None:
         return
     try:
-        async with asyncio.timeout(_TRANSFER_TIMEOUT_S):
-            await _run(view, pod, _EXTRACT, inputs)
-            fault_injection.crash_if_fault_armed("kubernetes.inputs.copied")
-            # A separate command, because `tar` takes a connection that ends between two files for the archive's end.
-            await _run(view, pod, ("touch", _MARKER))
+        await _run(view, pod, _EXTRACT, inputs)
+        fault_injection.crash_if_fault_armed("kubernetes.inputs.copied")
+        # A separate command, because `tar` takes a connection that ends between two files for the archive's end.
+        await _run(view, pod, ("touch", _MARKER))
     except TimeoutError:
-        raise _build_input_error(name, f"the transfer took longer than {_TRANSFER_TIMEOUT_S:g} s") from None
+        raise _build_input_error(name, f"the transfer stalled for {SILENCE_TIMEOUT_S:g} s") from None
     except IarnetError as error:
         # A command also fails if its container has seen the marker and exited, or was ended. The pod's status tells.
         try:
@@ -102,37 +109,20 @@ async def copy_inputs(view: WorkloadView, name: str, inputs: IO[bytes]) -> None:
             raise error from None
 
 
-async def stream_outputs(view: WorkloadView, name: str) -> AsyncGenerator[bytes, None]:
-    """Stream the output directory as a tar archive. Raises `InstanceFailed` if it has gone with its pod."""
-
-    def is_settled() -> bool:
-        found = view.get(name)
-        return not (found and found.pod and not is_finished(found.pod)) or (
-            "waiting" not in _get_state(found, OUTPUT_CONTAINER_NAME)
-        )
-
-    # A short task ends before the kubelet has started the next container.
-    with suppress(TimeoutError):
-        await view.cluster.cache.wait_for(is_settled, timeout_s=_STATUS_TIMEOUT_S)
-    workload = view.get(name)
-    pod = workload.pod if workload and "running" in _get_state(workload, OUTPUT_CONTAINER_NAME) else None
-    if pod is None or is_terminating(pod):
-        raise InstanceFailed(
-            "The task's pod has ended, and Kubernetes has deleted its output directory.",
-            where=name,
-            hint="If the task was evicted for its disk limit, request more disk space. Otherwise submit it again.",
-        )
-    command, errors = ("tar", "-c", "-f", "-", "-C", _OUTPUTS, "."), b""
-    session = await open_exec_session(view.cluster.client, pod, command, container=OUTPUT_CONTAINER_NAME)
-    with closing(session):
-        while (chunk := await session.read()).data:
-            if chunk.stream == "stdout":
-                yield chunk.data
-            else:
-                errors = (errors + chunk.data)[-_MAX_ERROR_BYTES:]
-        if code := await session.exit_code():
-            message = _describe_failure(ExecResult(exit_code=code, output=errors.decode(errors="replace")))
-            raise InstanceFailed(f"Reading them failed: {message}.", where=name, hint="Leave all outputs readable.")
+async def stream_outputs(view: WorkloadView, name: str, offset: int) -> AsyncGenerator[bytes, None]:
+    """Stream the output directory as `TaskFiles.export_outputs` does. Raises `NotFound` if its pod has ended."""
+    whole = ("tar", "-c", "-f", "-", "-C", _OUTPUTS, ".")
+    command = ("sh", "-c", _RESUME_SCRIPT, _OUTPUTS, str(offset)) if offset else whole
+    async with aclosing(_read_outputs(view, name, command)) as chunks:
+        if offset:
+            start = b""
+            while len(start) < _DIGEST_LINE_BYTES and (chunk := await anext(chunks, b"")):
+                start += chunk
+            # An image whose programs cannot skip gives no matching digest, so the caller starts over.
+            yield bytes.fromhex(found[1].decode()) if (found := _DIGEST_LINE.match(start)) else bytes(32)
+            yield start[_DIGEST_LINE_BYTES:]
+        async for chunk in chunks:
+            yield chunk
 
 
 async def signal_program(view: WorkloadView, workload: Workload, signal: str) -> bool:
@@ -148,16 +138,49 @@ async def signal_program(view: WorkloadView, workload: Workload, signal: str) ->
     return False
 
 
-async def _run(view: WorkloadView, pod: Object, command: Sequence[str], stdin: IO[bytes] | None = None) -> None:
-    client = view.cluster.client
-    session = await open_exec_session(client, pod, command, stdin=stdin is not None, container=INPUT_CONTAINER_NAME)
+async def _read_outputs(view: WorkloadView, name: str, command: Sequence[str]) -> AsyncGenerator[bytes, None]:
+    def is_settled() -> bool:
+        found = view.get(name)
+        return not (found and found.pod and not is_finished(found.pod)) or (
+            "waiting" not in _get_state(found, OUTPUT_CONTAINER_NAME)
+        )
+
+    # A short task ends before the kubelet has started the next container.
+    with suppress(TimeoutError):
+        await view.cluster.cache.wait_for(is_settled, timeout_s=_STATUS_TIMEOUT_S)
+    workload = view.get(name)
+    pod = workload.pod if workload and "running" in _get_state(workload, OUTPUT_CONTAINER_NAME) else None
+    if pod is None or is_terminating(pod):
+        raise NotFound(
+            "The task's pod has ended, and Kubernetes has deleted its output directory.",
+            where=name,
+            hint="If the task was evicted for its disk limit, request more disk space. Otherwise submit it again.",
+        )
+    errors = b""
+    session = await open_exec_session(view.cluster.client, pod, command, container=OUTPUT_CONTAINER_NAME)
     with closing(session):
-        if stdin:
-            with suppress(ConnectionError):  # the command's result tells why it has stopped reading
-                while chunk := await asyncio.to_thread(stdin.read, _CHUNK_BYTES):
-                    await session.write(chunk)
-                await session.close_stdin()
-        result = await collect_exec_result(session)
+        while (chunk := await session.read()).data:
+            if chunk.stream == "stdout":
+                yield chunk.data
+            else:
+                errors = (errors + chunk.data)[-_MAX_ERROR_BYTES:]
+        if code := await session.exit_code():
+            message = _describe_failure(ExecResult(exit_code=code, output=errors.decode(errors="replace")))
+            raise InstanceFailed(f"Reading them failed: {message}.", where=name, hint="Leave all outputs readable.")
+
+
+async def _run(view: WorkloadView, pod: Object, command: Sequence[str], stdin: IO[bytes] | None = None) -> None:
+    client, has_input = view.cluster.client, stdin is not None
+    async with asyncio.timeout(SILENCE_TIMEOUT_S) as silence:
+        session = await open_exec_session(client, pod, command, stdin=has_input, container=INPUT_CONTAINER_NAME)
+        with closing(session):
+            if stdin:
+                with suppress(ConnectionError):  # the command's result tells why it has stopped reading
+                    while chunk := await asyncio.to_thread(stdin.read, _CHUNK_BYTES):
+                        await session.write(chunk)
+                        silence.reschedule(asyncio.get_running_loop().time() + SILENCE_TIMEOUT_S)
+                    await session.close_stdin()
+            result = await collect_exec_result(session)
     if result.exit_code:
         raise _build_input_error(pod["metadata"]["name"], _describe_failure(result))
 

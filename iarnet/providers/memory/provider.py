@@ -39,6 +39,7 @@ from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume import build_volume_key
 from iarnet.providers.base import ImageSource
+from iarnet.providers.file_transfer import skip_prefix
 from iarnet.providers.memory.exec import EchoExecSession
 from iarnet.providers.readiness import poll_until_ready
 from iarnet.runtime.tracing import trace_methods
@@ -315,8 +316,11 @@ class MemoryProvider:
         await self._step("stage_files", spec.name)
         self.inputs[spec.name] = inputs.read()
 
-    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream the outputs added by `write_file`."""
+        return skip_prefix(self._archive_outputs(name), offset)
+
+    async def _archive_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
         await self._step("export_outputs", name)
         stream = io.BytesIO()
         with tarfile.open(fileobj=stream, mode="w") as archive:

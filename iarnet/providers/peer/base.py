@@ -8,7 +8,7 @@ from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import Member
 from iarnet.models.resources import Resources
-from iarnet.models.task_files import FileLimits
+from iarnet.models.task_files import FileStorage
 from iarnet.providers.base import Provider
 
 
@@ -27,12 +27,12 @@ class ProviderScope(Protocol):
         """The provider, restricted to the borrower's objects. Its `deploy` is called only by the scope."""
 
     @property
-    def file_limits(self) -> FileLimits:
-        """The owner's limits on the inputs of one instance, and on its outputs."""
+    def file_storage(self) -> FileStorage:
+        """Where the owner keeps the inputs of an instance until it has started."""
 
     @property
     def transfer_slots(self) -> asyncio.Semaphore:
-        """Limits how many archives of the borrower's files the owner holds at a time."""
+        """Limits how many archives of the borrower's files the owner transfers at a time."""
 
     async def deploy(
         self, spec: InstanceSpec, secrets: Mapping[str, str], inputs: IO[bytes] | None = None

@@ -28,7 +28,7 @@ from iarnet.providers.peer.methods import (
     ExportArguments,
     Feed,
     ImageArguments,
-    InstanceArguments,
+    OutputArguments,
 )
 from iarnet.providers.peer.port_forwarding import serve_connection
 from iarnet.providers.peer.task_files import serve_deployment, serve_outputs
@@ -45,7 +45,7 @@ def register_provider_methods(methods: PeerMethods, scopes: ProviderScopes) -> N
     methods.add_stream(CONNECT, partial(_answer_stream, scopes, ConnectArguments, serve_connection))
     methods.add_stream(ENSURE_IMAGE, partial(_answer_stream, scopes, ImageArguments, serve_image))
     methods.add_stream(DEPLOY_WITH_FILES, partial(_answer_stream, scopes, DeployArguments, serve_deployment))
-    methods.add_stream(EXPORT_OUTPUTS, partial(_answer_stream, scopes, InstanceArguments, serve_outputs))
+    methods.add_stream(EXPORT_OUTPUTS, partial(_answer_stream, scopes, OutputArguments, serve_outputs))
     methods.add_stream(EXPORT_FILES, partial(_answer_stream, scopes, ExportArguments, serve_files))
 
 

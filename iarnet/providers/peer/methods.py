@@ -151,6 +151,12 @@ class ScanArguments(InstanceArguments):
     query: FileQuery = FileQuery()
 
 
+class OutputArguments(InstanceArguments):
+    """The arguments of `TaskFiles.export_outputs`."""
+
+    offset: int = Field(default=0, ge=0)
+
+
 class ExportArguments(InstanceArguments):
     """The arguments of `WrittenFiles.export_files`."""
 

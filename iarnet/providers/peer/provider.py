@@ -26,6 +26,7 @@ from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.planning.desired_state import format_instance_name
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.peer import methods, task_files
+from iarnet.providers.peer.archives import receive_archive
 from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
 from iarnet.providers.peer.connection import PeerConnection
 from iarnet.providers.peer.exec import PeerExecSession
@@ -182,9 +183,11 @@ class PeerProvider:
         """Let the peer keep the stopped container."""
         await self._call(methods.KEEP_CONTAINER, methods.KeepArguments(name=name, epoch=epoch, id=id))
 
-    def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
-        """Stream the instance's output directory, unless it exceeds the peer's limits."""
-        return task_files.export_outputs(self.connection, name)
+    def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
+        """Stream the instance's output directory. The peer skips what this node has."""
+        return receive_archive(
+            self.connection, methods.EXPORT_OUTPUTS, methods.OutputArguments(name=name, offset=offset)
+        )
 
     async def stop(self, name: str) -> bool:
         """Stop the instance."""

@@ -23,6 +23,7 @@ from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE
 from iarnet.providers.base import SecretReader
+from iarnet.providers.file_transfer import skip_prefix
 from iarnet.providers.host.cgroups import remove_cgroup
 from iarnet.providers.host.directories import make_accessible, measure_directory, remove_directory
 from iarnet.providers.host.provider import HOST_CAPABILITIES, HostProvider, HostRecord
@@ -42,7 +43,7 @@ _WRITABLE = {"work": "/work", "tmp": "/tmp", "shm": "/dev/shm", "output": "/iarn
 _INPUT = "/iarnet/input"
 _ARGUMENTS, _FILTER = "{arguments}", "{filter}"
 _UNCAPPED_NICE = 10
-_CHUNK_BYTES = 256 * 1024
+_CHUNK_BYTES = 1024 * 1024
 
 
 class ProcessProvider(HostProvider):
@@ -123,12 +124,16 @@ class ProcessProvider(HostProvider):
                 await self.run_blocking(self._create_files, record)
                 await self.run_blocking(_unpack, inputs, _get_files(record) / "input")
 
-    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+    def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
         """Stream the output directory with `tar`, which archives a symbolic link as such."""
+        return skip_prefix(self._archive_outputs(name), offset)
+
+    async def _archive_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
         directory = _get_files(await self.require_record(name)) / "data/output"
         await self.run_blocking(make_accessible, directory)
         tar = await asyncio.create_subprocess_exec(
-            *("tar", "-c", "-C", directory, "."),
+            *("tar", "-c", "-b", "128", "-C", directory, "."),
+            limit=_CHUNK_BYTES,
             env={"PATH": SEARCH_PATH},
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,

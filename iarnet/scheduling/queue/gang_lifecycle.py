@@ -6,7 +6,7 @@ The members are assigned in one transaction and no attempt is withdrawn, so all 
 from collections.abc import Sequence
 from datetime import datetime
 
-from iarnet.models.task import Task
+from iarnet.models.task import Task, TaskAttempt
 from iarnet.scheduling.queue.task_lifecycle import find_interruption, request_stop
 
 _AWAITS_MEMBERS = "Succeeded. Waiting for the rest of its gang, because it runs again if another member fails."
@@ -27,7 +27,11 @@ def settle_gang(members: Sequence[Task], now: datetime) -> list[Task]:
         return [request_stop(each, now) for each in members]
     if not all(each.attempts for each in members):
         return list(members)
-    failed = [each for each in members if each.attempts[-1].outcome not in (None, "succeeded")]
+    # A member that only awaits the collection of its outputs disturbs no other, but it cannot run again with them.
+    uncollected = [each for each in members if each.attempts[-1].holds_outputs]
+    failed = [each for each in members if _has_failed(each.attempts[-1])]
+    if failed and any(map(_has_retries, uncollected)):
+        return [request_stop(each, now) for each in members]
     cause = next((each.attempts[-1].failed_member or each.id for each in failed), None)
     has_ended = all(each.attempts[-1].finished_at for each in members)
     return [_settle_member(each, cause, now, has_ended=has_ended) for each in members]
@@ -44,6 +48,10 @@ def _settle_member(member: Task, cause: str | None, now: datetime, *, has_ended:
         return member.model_copy(update=ended | {"state": "succeeded", "message": ""})
     waiting = {"state": "queued", "message": ""} if cause else {"state": "blocked", "message": _AWAITS_MEMBERS}
     return member.model_copy(update=waiting | {"exit_code": None, "finished_at": None})
+
+
+def _has_failed(attempt: TaskAttempt) -> bool:
+    return attempt.outcome not in (None, "succeeded") and not (attempt.holds_outputs and attempt.lacks_only_outputs)
 
 
 def _has_forgone_retries(member: Task) -> bool:

@@ -27,7 +27,6 @@ from iarnet.models.task import (
     TaskAttempt,
     TaskError,
     TaskOutcome,
-    TaskOutputs,
     TaskSpec,
 )
 from iarnet.models.task_volumes import HostMount
@@ -159,19 +158,6 @@ def awaits_outputs(task: Task) -> bool:
     return task.spec.outputs and attempt.exit_code is not None and attempt.outputs is None and not will_retry(task)
 
 
-def record_outputs(task: Task, outputs: TaskOutputs) -> Task:
-    """Return the task after the collection of its outputs. An attempt that has lost them has not succeeded."""
-    if outputs.error and task.attempts[-1].outcome == "succeeded":
-        task = task.update_attempt(outcome="failed", error=outputs.error)
-    return task.update_attempt(outputs=outputs)
-
-
-def describe_lost_outputs(cause: TaskError) -> TaskOutputs:
-    """Return the result of a collection that has failed."""
-    message = f"The outputs could not be collected. {cause.message}"
-    return TaskOutputs(error=cause.model_copy(update={"code": "OutputsUnavailable", "message": message}))
-
-
 def will_retry(task: Task) -> bool:
     """Return whether another attempt follows the decided one."""
     attempt = task.attempts[-1]
@@ -180,14 +166,14 @@ def will_retry(task: Task) -> bool:
     )
     return (
         failed
-        and not (task.is_stop_requested or attempt.was_filling_disk)
+        and not (task.is_stop_requested or attempt.was_filling_disk or attempt.holds_outputs)
         and len(task.attempts) <= task.spec.retries
     )
 
 
 def end_attempt(task: Task, now: datetime, *, is_retained: bool = False) -> Task:
     """Return the task after its decided attempt: queued for a retry, or finished."""
-    task = task.update_attempt(finished_at=now, is_retained=is_retained)
+    task = task.update_attempt(finished_at=now, is_retained=is_retained or task.attempts[-1].holds_outputs)
     if will_retry(task):
         return task.model_copy(update={"state": "queued", "message": ""})
     last = task.attempts[-1]

@@ -1,6 +1,6 @@
 """The store's interface for tasks and their templates, logs and files."""
 
-from collections.abc import AsyncGenerator, AsyncIterable, Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from datetime import datetime
 from typing import Protocol
 
@@ -139,24 +139,27 @@ class TaskLogRepository(Protocol):
 
 
 class TaskFileRepository(Protocol):
-    """Storage of uploads and outputs. Submitting a task refers to its sets, and deleting it ends that."""
+    """The indexes of uploads and outputs. Submitting a task refers to its sets, and deleting it ends that."""
 
-    async def put(
-        self, file_set: FileSet, content: AsyncIterable[bytes], expires_at: datetime, max_total_bytes: int
-    ) -> None:
-        """Store a set, which is invisible until it is complete. It replaces one with its ID and another digest.
+    async def put_upload(self, file_set: FileSet, expires_at: datetime, *, replace: bool = False) -> FileSet:
+        """Store a set, or without `replace`, renew the one with its ID. Return the one that is then stored."""
+        ...
+
+    async def put_outputs(self, task_id: str, attempt: int, file_set: FileSet) -> None:
+        """Store the outputs of a task's attempt in place of any others.
 
         Raises:
-            InsufficientCapacity: All sets together would exceed `max_total_bytes`.
+            Conflict: The task no longer exists, or waits for a later attempt, or has one.
         """
 
     async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:
         """Return the description of a set. Raises `NotFound`."""
         ...
 
-    def read(self, id: str, start: int, size: int) -> AsyncGenerator[bytes, None]:
-        """Stream a range of a set's content. Raises `NotFound`."""
+    async def list_archives(self) -> set[str]:
+        """Return the `archive` of every set."""
         ...
 
-    async def delete_unused(self, now: datetime) -> None:
-        """Delete the sets that have expired and that no task refers to."""
+    async def delete_unused(self, now: datetime) -> list[str]:
+        """Delete the sets that have expired and that no task refers to, and return the `archive` of each."""
+        ...

@@ -1,15 +1,13 @@
-"""The files of tasks, and how long they are kept."""
+"""The indexes of tasks' files, and how long they are kept."""
 
-import os
-from collections.abc import AsyncIterator
 from datetime import timedelta
 
 import pytest
 
-from iarnet.errors import InsufficientCapacity, NotFound
-from iarnet.models.resources import MIB
+from iarnet.errors import Conflict, NotFound
+from iarnet.models.task import Task
 from iarnet.models.task_files import FileSet, TaskFile, TaskInput, build_outputs_id
-from iarnet.scheduling.queue.task_lifecycle import request_stop
+from iarnet.scheduling.queue import task_lifecycle as lifecycle
 from iarnet.store.sql import SqlStore
 from tests.unit.scheduling.queue.test_task_queue import NOW, build_spec, build_tasks
 
@@ -17,39 +15,48 @@ _UPLOAD = "a" * 64
 _LATER = NOW + timedelta(hours=1)
 
 
-async def put(store: SqlStore, id: str, content: bytes, *, digest: str = "d", fails: bool = False) -> None:
-    async def read() -> AsyncIterator[bytes]:
-        yield content[: MIB + 7]
-        if fails:
-            raise ConnectionError
-        yield content[MIB + 7 :]
-
-    file_set = FileSet(id=id, digest=digest, files=(TaskFile(path="f", size_bytes=len(content)),))
-    await store.task_files.put(file_set, read(), _LATER if id == _UPLOAD else NOW, 3 * MIB)
+def build_set(id: str, archive: str) -> FileSet:
+    return FileSet(id=id, archive=archive, files=(TaskFile(path="f", size_bytes=2**40, sha256="0" * 64, offset=512),))
 
 
-async def read_range(store: SqlStore, id: str, start: int, size: int) -> bytes:
-    return b"".join([part async for part in store.task_files.read(id, start, size)])
+def begin(task: Task) -> Task:
+    return lifecycle.begin_attempt(task, "local", NOW)
 
 
-async def remove_task(store: SqlStore, id: str) -> None:
-    await store.tasks.update(id, lambda current: request_stop(current, NOW))
+def fail(task: Task) -> Task:
+    return lifecycle.end_attempt(lifecycle.decide_attempt(task, "failed"), NOW)
+
+
+async def remove_task(store: SqlStore, id: str) -> list[str]:
+    await store.tasks.update(
+        id, lambda task: fail(task) if task.active_attempt else lifecycle.request_stop(task, NOW)
+    )
     await store.tasks.delete(id)
-    await store.task_files.delete_unused(_LATER)
+    return await store.task_files.delete_unused(_LATER)
 
 
-async def test_interrupted_write_is_invisible_and_can_be_repeated_or_replaced(store: SqlStore) -> None:
-    content = os.urandom(2 * MIB + 5)
-    with pytest.raises(ConnectionError):
-        await put(store, "set", content, fails=True)
+async def test_repeated_upload_renews_the_stored_one_unless_it_replaces_it(store: SqlStore) -> None:
+    first, second = build_set(_UPLOAD, "first"), build_set(_UPLOAD, "second")
+    assert await store.task_files.put_upload(first, NOW) == first
+    assert await store.task_files.put_upload(second, _LATER) == first
+    assert await store.task_files.delete_unused(NOW) == []
+    assert await store.task_files.put_upload(second, _LATER, replace=True) == second
+    assert (await store.task_files.get(_UPLOAD), await store.task_files.list_archives()) == (second, {"second"})
     with pytest.raises(NotFound):
-        await store.task_files.get("set")
-    await put(store, "set", content)
-    assert await read_range(store, "set", MIB - 3, MIB + 8) == content[MIB - 3 :]
-    with pytest.raises(InsufficientCapacity):
-        await put(store, "other", bytes(MIB))
-    await put(store, "set", b"new", digest="e")
-    assert ((await store.task_files.get("set")).size_bytes, await read_range(store, "set", 0, 3)) == (3, b"new")
+        await store.task_files.get(_UPLOAD, "other")
+
+
+async def test_superseded_attempt_stores_no_outputs(store: SqlStore) -> None:
+    (task,) = await store.tasks.submit(build_tasks(build_spec(outputs=True, retries=1)))
+    stale, current = (build_set(build_outputs_id(task.id), name) for name in ("stale", "current"))
+    await store.tasks.update(task.id, lambda each: fail(begin(each)))
+    with pytest.raises(Conflict):
+        await store.task_files.put_outputs(task.id, 1, stale)
+    await store.tasks.update(task.id, begin)
+    await store.task_files.put_outputs(task.id, 2, current)
+    with pytest.raises(Conflict):
+        await store.task_files.put_outputs(task.id, 1, stale)
+    assert await store.task_files.get(current.id) == current
 
 
 async def test_files_are_kept_until_their_last_task_is_deleted(store: SqlStore) -> None:
@@ -57,18 +64,12 @@ async def test_files_are_kept_until_their_last_task_is_deleted(store: SqlStore) 
     tasks = build_tasks(producer, build_spec(inputs=(TaskInput(task="first"),)))
     with pytest.raises(NotFound):
         await store.tasks.submit(tasks)
-    await put(store, _UPLOAD, b"in")
-    await store.task_files.delete_unused(NOW)
+    await store.task_files.put_upload(build_set(_UPLOAD, "in"), _LATER)
     first, second = await store.tasks.submit(tasks)
     assert second.dependencies == (first.id,)
-    await put(store, outputs := build_outputs_id(first.id), b"out")
-    await store.task_files.delete_unused(_LATER)
-    assert await read_range(store, _UPLOAD, 0, 2) == b"in"
-
-    await remove_task(store, first.id)
-    with pytest.raises(NotFound):
-        await read_range(store, _UPLOAD, 0, 2)
-    assert await read_range(store, outputs, 0, 3) == b"out"
-    await remove_task(store, second.id)
-    with pytest.raises(NotFound):
-        await read_range(store, outputs, 0, 3)
+    await store.tasks.update(first.id, begin)
+    await store.task_files.put_outputs(first.id, 1, build_set(build_outputs_id(first.id), "out"))
+    assert await store.task_files.delete_unused(_LATER) == []
+    assert await remove_task(store, first.id) == ["in"]
+    assert await remove_task(store, second.id) == ["out"]
+    assert await store.task_files.list_archives() == set()

@@ -1,5 +1,6 @@
 """Tasks across three hosts with their own engines. Each engine has room for 20 tasks, and `node3` is behind NAT."""
 
+import json
 import subprocess
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -10,12 +11,14 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from iarnet.cli.transfers import has_content
 from iarnet.models.workload import TASK_APP
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
 from tests.support.node.tasks import (
     IMAGE,
     MIB,
+    block_task_files,
     describe_script,
     get_task,
     read_output,
@@ -68,7 +71,7 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
             node.name = f"node{number}"
             (node.directory / "faults").mkdir(parents=True)
             node.extra["IARNET_FAULTS"] = str(node.directory / "faults")
-        created.node3.extra["IARNET_TASKS__MAX_FILE_SIZE"] = "1Mi"
+        created.node3.extra["IARNET_TASKS__MAX_FILES"] = "1"
         start_network(*created)
         yield created
 
@@ -138,6 +141,37 @@ def test_files_and_the_disk_limit_reach_a_peer_within_its_limits(nodes: Nodes) -
     codes = [(wait_for_end(submitter, id)["error"] or {}).get("code") for id in ids]
     assert codes == [None, "PayloadTooLarge", "DiskLimitExceeded"]
     assert submitter.api("GET", f"/api/v1/tasks/{ids[0]}/download?path=data").content == content
+    wait_until_clean(nodes)
+
+
+def test_collection_resumes_after_a_kill_without_sending_everything_again(nodes: Nodes, tmp_path: Path) -> None:
+    def count_received_bytes() -> int:
+        links = json.loads(submitter.host.run("ip", "-json", "-statistics", "link"))
+        return sum(link["stats64"]["rx"]["bytes"] for link in links if link["ifname"] != "lo")
+
+    submitter, size = nodes.node1, 64 * MIB
+    (submitter.directory / "faults" / "task.collecting").touch()
+    script = f"cd $IARNET_OUTPUT_DIR; head -c {size} /dev/urandom > model; sha256sum model"
+    (id,) = submit(submitter, describe_script(script, outputs=True, timeout_s=0, **_place("node2", 2 * _TASK_MIB)))
+    until(lambda: submitter.is_dead, "the submitter crashes with half of the outputs", 120)
+    before = count_received_bytes()
+    start_nodes(submitter)
+    assert wait_for_end(submitter, id)["state"] == "succeeded"
+    assert 0.4 * size < count_received_bytes() - before < 0.7 * size
+    submitter.ok("tasks", "download", id, "--output", str(tmp_path))
+    assert has_content(tmp_path / "model", size, read_output(submitter, id)[0].split()[0])
+    wait_until_clean(nodes)
+
+
+def test_outputs_that_cannot_be_collected_stay_on_the_peer_until_a_download(nodes: Nodes, tmp_path: Path) -> None:
+    submitter, script = nodes.node2, "echo 0.93 > $IARNET_OUTPUT_DIR/accuracy.txt"
+    with block_task_files(submitter):
+        (id,) = submit(submitter, describe_script(script, outputs=True, **_place("node3", _TASK_MIB)))
+        assert wait_for_end(submitter, id)["error"]["code"] == "OutputsUnavailable"
+    until(lambda: not get_reserved_mib(nodes.node3), "the owner frees the capacity", 120)
+    assert len(nodes.node3.list_containers(stopped=True)) == 1
+    submitter.ok("tasks", "download", id, "--output", str(tmp_path))
+    assert (tmp_path / "accuracy.txt").read_text() == "0.93\n"
     wait_until_clean(nodes)
 
 

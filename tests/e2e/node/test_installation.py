@@ -327,6 +327,7 @@ def test_replicas_share_an_external_temporal_and_postgresql(installation: Instal
     installation.kubectl("create", "secret", "generic", "keys", *(f"--from-literal={k}={v}" for k, v in keys.items()))
     values = {
         "replicaCount": 2,
+        "persistence": {"storageClass": installation.kube.create_volumes(2)},
         "service": {"type": "NodePort"},
         "external": {"temporalAddress": "temporal:7233", "existingSecret": "keys", "temporalUiImage": ""},
         "config": {"settings": {"temporal": {"allow_unauthenticated": True}, "git": {"allow_file": True}}},
@@ -403,6 +404,23 @@ def test_chart_routes_its_ingress_to_the_service() -> None:
     services = {each["metadata"]["name"]: each["spec"] for each in rendered if each and each["kind"] == "Service"}
     ports = {port["name"]: port["port"] for port in services[backend["name"]]["ports"]}
     assert (rule["host"], ports[backend["port"]["name"]]) == ("iarnet.example.com", 80)
+
+
+@pytest.mark.parametrize("claim", ["", "shared"])
+def test_chart_keeps_the_files_of_tasks_on_a_volume_beside_an_external_database(claim: str) -> None:
+    programs = run(sys.executable, ROOT / "tools" / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
+    external = {"temporalAddress": "t:7233", "existingSecret": "keys", "temporalSecret": "t", "taskFilesClaim": claim}
+
+    text = run(Path(programs) / "helm", "template", CHART, f"--set-json=external={json.dumps(external)}")
+
+    (spec,) = (each["spec"] for each in yaml.safe_load_all(text) if each and each["kind"] == "StatefulSet")
+    pod = spec["template"]["spec"]
+    environ = {each["name"]: each.get("value") for each in pod["containers"][0]["env"]}
+    mounts = {Path(each["mountPath"]): each["name"] for each in pod["containers"][0]["volumeMounts"]}
+    volume = mounts[Path(environ["IARNET_TASKS__DIRECTORY"]).parent]
+    shared = [each["persistentVolumeClaim"]["claimName"] for each in pod["volumes"] if each["name"] == volume]
+    own = [each["metadata"]["name"] for each in spec.get("volumeClaimTemplates", ())]
+    assert (shared, own) == (([claim], []) if claim else ([], [volume]))
 
 
 @pytest.mark.parametrize(("method", "file"), [("mtls", "tls.key"), ("apiKey", "api-key")])

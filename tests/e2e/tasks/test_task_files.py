@@ -1,16 +1,29 @@
 """Input and output files of container tasks."""
 
+import hashlib
 import os
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+import docker
 import httpx
 import pytest
 
+from iarnet.cli.transfers import PartialFile, has_content
 from tests.support.archives import pack_files, unpack_files
-from tests.support.node.harness import NodeProcess, run_node
-from tests.support.node.tasks import IMAGE, MIB, describe_script, submit, upload, wait_for_end
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.tasks import (
+    IMAGE,
+    MIB,
+    block_task_files,
+    describe_script,
+    get_task,
+    submit,
+    upload,
+    wait_for_end,
+)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -19,13 +32,21 @@ _HOW_TO = Path(__file__).parents[3] / "docs" / "how-to" / "run-tasks.md"
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
-    limits = {"IARNET_TASKS__MAX_FILE_SIZE": "8Mi", "IARNET_TASKS__MAX_FILES": "50"}
-    with run_node(tmp_path_factory.mktemp("node"), docker_url, **limits) as made:
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, IARNET_TASKS__MAX_FILES="50") as made:
         yield made
 
 
 def download(node: NodeProcess, task_id: str, path: str = "") -> httpx.Response:
     return node.api("GET", f"/api/v1/tasks/{task_id}/download?path={path}")
+
+
+def list_archives(node: NodeProcess, task_id: str) -> list[Path]:
+    return list((node.data / "task-files").glob(f"outputs.{task_id}.*"))
+
+
+def has_container(node: NodeProcess, task_id: str) -> bool:
+    with closing(docker.APIClient(node.docker_url)) as engine:
+        return bool(engine.containers(all=True, filters={"label": f"iarnet.component={task_id}"}))
 
 
 def describe_writer(script: str, **fields: Any) -> dict[str, Any]:
@@ -52,20 +73,23 @@ def test_files_pass_through_an_array_to_a_dependent_task(node: NodeProcess) -> N
     assert page.headers["content-disposition"].startswith("attachment")
     assert (page.headers["x-content-type-options"], download(node, last, "link").status_code) == ("nosniff", 404)
     assert download(node, first, "copy").content == content
+    part = node.api("GET", f"/api/v1/tasks/{first}/download?path=copy", headers={"Range": f"bytes={MIB}-"})
+    assert (part.status_code, part.content) == (206, content[MIB:])
     node.api("DELETE", f"/api/v1/tasks/{first}").raise_for_status()
     assert download(node, first).status_code == 404
 
 
 def test_unusable_inputs_are_refused_at_once(node: NodeProcess) -> None:
-    assert upload(node, bytes(8 * MIB + 1)).status_code == 413
+    assert upload(node, pack_files(dict.fromkeys(map(str, range(51)), b"")), "type=directory").status_code == 413
     assert upload(node, pack_files({"../outside": b"x"}), "type=directory").status_code == 400
-    large = upload(node, bytes(5 * MIB)).json()["id"]
+    file = upload(node, b"data").json()["id"]
+    many = upload(node, pack_files(dict.fromkeys(map(str, range(30)), b"")), "type=directory").json()["id"]
     for status, inputs in [
         (404, [{"name": "a", "upload": "0" * 64}]),
-        (400, [{"upload": large}]),
-        (400, [{"name": "../a", "upload": large}]),
-        (400, [{"name": "a", "upload": large}, {"name": "a/b", "upload": large}]),
-        (413, [{"name": "a", "upload": large}, {"name": "b", "upload": large}]),
+        (400, [{"upload": file}]),
+        (400, [{"name": "../a", "upload": file}]),
+        (400, [{"name": "a", "upload": file}, {"name": "a/b", "upload": file}]),
+        (413, [{"name": "a", "upload": many}, {"name": "b", "upload": many}]),
         (400, [{"task": "silent"}]),
     ]:
         specs = [describe_script("true", name="silent"), describe_script("true", inputs=inputs)]
@@ -76,8 +100,7 @@ def test_unusable_inputs_are_refused_at_once(node: NodeProcess) -> None:
 @pytest.mark.parametrize(
     ("script", "reason"),
     [
-        ("truncate -s 900G sparse", "more than 8Mi"),
-        ("truncate -s 5M a; ln a b", "more than 8Mi"),
+        ("truncate -s 8000G sparse", "the node has room for"),
         ("touch $(seq 51)", "more than 50 files"),
         ("cd /; rmdir $IARNET_OUTPUT_DIR; ln -s /etc $IARNET_OUTPUT_DIR", "replaced its output directory"),
     ],
@@ -88,6 +111,52 @@ def test_task_fails_if_its_outputs_cannot_be_collected(node: NodeProcess, script
     assert (task["state"], task["exit_code"], task["error"]["code"]) == ("failed", 0, "OutputsUnavailable")
     assert reason in task["error"]["message"]
     assert reason in download(node, id).json()["detail"]
+    assert has_container(node, id) == task["attempts"][0]["outputs"]["is_retained"] == ("replaced" not in reason)
+    node.api("DELETE", f"/api/v1/tasks/{id}").raise_for_status()
+    assert (has_container(node, id), list_archives(node, id)) == (False, [])
+
+
+@pytest.mark.slow
+def test_download_collects_the_outputs_again_after_a_failure(node: NodeProcess, tmp_path: Path) -> None:
+    script = "echo 0.93 > $IARNET_OUTPUT_DIR/accuracy.txt"
+    with block_task_files(node):
+        ran = node.cli("run", "-m", "32Mi", "--retries", "1", "--output", str(tmp_path), IMAGE, "sh", "-c", script)
+        id = node.api("GET", "/api/v1/tasks?limit=1").json()["tasks"][0]["id"]
+        again = node.cli("tasks", "download", id, "--output", str(tmp_path))
+    assert (ran.code, f"iarnet tasks download {id}" in ran.err) == (125, True), ran.err
+    assert (again.code != 0, "cannot use its directory" in again.err) == (True, True), again.err
+
+    node.ok("tasks", "download", id, "--output", str(tmp_path))
+    assert (tmp_path / "accuracy.txt").read_text() == "0.93\n"
+    task = get_task(node, id)
+    assert (task["state"], task["error"], len(task["attempts"])) == ("succeeded", None, 1)
+    until(lambda: not has_container(node, id), "the container is removed")
+
+
+@pytest.mark.slow
+def test_large_outputs_arrive_and_only_what_is_missing_is_downloaded(node: NodeProcess, tmp_path: Path) -> None:
+    script = "cd $IARNET_OUTPUT_DIR; echo 0.93 > accuracy.txt; head -c 110000000 /dev/zero > model.bin"
+    node.ok("run", "-m", "32Mi", "--output", str(tmp_path), IMAGE, "sh", "-c", script)
+    model, size, digest = tmp_path / "model.bin", 110_000_000, hashlib.sha256(bytes(110_000_000)).hexdigest()
+    assert ((tmp_path / "accuracy.txt").read_text(), has_content(model, size, digest)) == ("0.93\n", True)
+
+    # Whatever reads the beginning of the node's copy now fails.
+    id = node.api("GET", "/api/v1/tasks?limit=1").json()["tasks"][0]["id"]
+    (archive,), command = list_archives(node, id), ("tasks", "download", id, "--output", str(tmp_path))
+    with archive.open("r+b") as file:
+        file.write(b"x" * MIB)
+    node.ok(*command)
+    model.unlink()
+    with PartialFile(model, size, digest).open() as write:
+        write(bytes(size // 2))
+    node.ok(*command)
+    assert has_content(model, size, digest)
+
+    model.unlink()
+    assert "does not match its checksum" in node.cli(*command).err
+    assert os.listdir(tmp_path) == ["accuracy.txt"]
+    archive.unlink()
+    assert "must share tasks.directory" in node.cli(*command).err
 
 
 @pytest.mark.slow

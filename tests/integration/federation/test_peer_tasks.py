@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from pathlib import Path
 
@@ -14,6 +14,7 @@ from iarnet.errors import InsufficientCapacity, ProviderRefused, ProviderUnavail
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.task import Task, TaskNotice, TaskSpec
+from iarnet.models.task_files import FileStorage
 from iarnet.network.base import PeerMethod
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.peer.codec import encode_error, encode_result
@@ -97,6 +98,7 @@ async def borrower(tmp_path: Path) -> AsyncIterator[Borrower]:
             ProviderState(info=provider.info, status="active", capacity=capacity, health=health, seen_at=clock())
         )
         policy = create_task_policy(TaskSettings(), node="here", owner=BORROWER, shares_store=False)
+        policy = replace(policy, files=FileStorage(tmp_path / "files", max_files=10))
         dispatcher = TaskDispatcher(store, _IdleWorkflows(), PeerReservations(pair.borrower.calls), policy, clock)
         (task,) = await store.tasks.submit(
             expand_submission([TaskSpec(image="work", cleanup=True)], "k", "", clock())

@@ -1,5 +1,7 @@
 """Helpers that submit and observe tasks through a node's API."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import httpx
@@ -50,3 +52,16 @@ def upload(node: NodeProcess, body: bytes, query: str = "") -> httpx.Response:
     """Upload an input."""
     headers = {"Authorization": f"Bearer {node.token}"}
     return HTTP.post(f"{node.url}/api/v1/task-uploads?{query}", content=body, headers=headers)
+
+
+@contextmanager
+def block_task_files(node: NodeProcess) -> Iterator[None]:
+    """Put a file in the place of the node's directory for the files of tasks, so that collecting outputs fails."""
+    (directory := node.data / "task-files").mkdir(exist_ok=True)
+    directory.rename(aside := node.data / "task-files-aside")
+    directory.touch()
+    try:
+        yield
+    finally:
+        directory.unlink()
+        aside.rename(directory)

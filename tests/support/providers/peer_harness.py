@@ -7,13 +7,15 @@ import json
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import gettempdir
 from typing import IO, Any
 
 from iarnet.errors import NotFound
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import Member
 from iarnet.models.provider import ProviderInfo
-from iarnet.models.task_files import FileLimits
+from iarnet.models.task_files import FileStorage
 from iarnet.providers.base import Provider
 from iarnet.providers.capabilities import require_task_files
 from iarnet.providers.docker.image_archive import LayeredImage
@@ -33,7 +35,7 @@ class OpenScope:
     owner: str
     get_provider: Callable[[], Provider]
     received: list[Mapping[str, str]] = field(default_factory=list)
-    file_limits: FileLimits = field(default_factory=FileLimits)
+    file_storage: FileStorage = field(default_factory=lambda: FileStorage(Path(gettempdir())))
     transfer_slots: asyncio.Semaphore = field(default_factory=asyncio.Semaphore)
 
     @property

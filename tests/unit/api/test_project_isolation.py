@@ -88,6 +88,7 @@ async def test_foreign_rows_look_missing_and_are_not_listed(member: Member) -> N
         assert_looks_missing(await blue.get(path.format(id)), id, await blue.get(path.format(MISSING)))
     for id, path in (
         (task, "/tasks/{}/stop"),
+        (task, "/tasks/{}/collect"),
         (claim, "/claims/{}/stop"),
         (claim, "/claims/{}/start"),
         (allocation, "/allocations/{}/release"),

@@ -1,5 +1,6 @@
-"""Reading untrusted archives, and extracting them."""
+"""Reading untrusted archives, and writing safe ones."""
 
+import hashlib
 import io
 import tarfile
 from pathlib import Path
@@ -8,19 +9,22 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.cli.task_transfer import extract_files
+from iarnet.cli.task_download import find_missing_files
 from iarnet.errors import InvalidInput, PayloadTooLarge
-from iarnet.models.task_files import FileLimits, is_safe_path
-from iarnet.providers.file_archive import read_index, write_archive
+from iarnet.models.task_files import TaskFile, is_safe_path
+from iarnet.providers.file_archive import ArchiveIndex, ArchiveReader, locate_files, open_archive
 from tests.support.archives import DIRECTORY, pack_files, unpack_files
 
-_LIMITS = FileLimits(max_bytes=1000, max_files=10)
 _TWO_FILES = pack_files({"a": b"1", "b/" + "n" * 150: b"2" * 600})
 _SPARSE = {"GNU.sparse.map": "0,0", "GNU.sparse.size": str(2**50)}
 
 
-def test_only_files_and_directories_survive_a_rewrite() -> None:
-    source = io.BytesIO(
+def read_index(archive: bytes) -> ArchiveIndex:
+    return ArchiveReader(io.BytesIO(archive), 10).finish(len(archive))
+
+
+def test_only_files_and_directories_survive_a_rewrite(tmp_path: Path) -> None:
+    (source := tmp_path / "archive").write_bytes(
         pack_files(
             {
                 "./": DIRECTORY,
@@ -35,8 +39,12 @@ def test_only_files_and_directories_survive_a_rewrite() -> None:
             }
         )
     )
-    entries, skipped = read_index(source, _LIMITS)
-    write_archive(source, entries, rewritten := io.BytesIO(), 0)
+    files, skipped = read_index(source.read_bytes())
+    with open_archive([(file, source) for file in files], 0) as view:
+        rewritten = io.BytesIO(view.read())
+        for file in (each for each in locate_files(files, 0) if each.type == "file"):
+            view.seek(file.offset)
+            assert hashlib.sha256(view.read(file.size_bytes)).hexdigest() == file.sha256
     assert skipped == ["link", "disk", "pipe", "escape?[2J"]
     expected = {"a/b/文件": b"data", "copy": b"data", "link/passwd": b"x", "setuid": b""}
     assert unpack_files(rewritten.getvalue()) == expected
@@ -59,43 +67,56 @@ def test_only_files_and_directories_survive_a_rewrite() -> None:
         pytest.param(_TWO_FILES[:1024], id="cut between files"),
         pytest.param(_TWO_FILES[:2700], id="cut within a file"),
         pytest.param(b"", id="empty"),
+        pytest.param(_TWO_FILES + bytes(2**21), id="endless"),
     ],
 )
 def test_hostile_or_damaged_archive_is_refused(archive: bytes) -> None:
     with pytest.raises(InvalidInput):
-        read_index(io.BytesIO(archive), _LIMITS)
+        read_index(archive)
 
 
 @pytest.mark.parametrize(
     "archive",
     [
-        pytest.param(pack_files({"a": bytes(600), "b": {"type": tarfile.LNKTYPE, "linkname": "a"}}), id="copies"),
         pytest.param(pack_files({"d/" * 10 + "a": b""}), id="implied directories"),
         pytest.param(pack_files({str(n): {"type": tarfile.FIFOTYPE} for n in range(12)}), id="skipped entries"),
     ],
 )
 def test_limits_count_everything(archive: bytes) -> None:
     with pytest.raises(PayloadTooLarge):
-        read_index(io.BytesIO(archive), _LIMITS)
+        read_index(archive)
 
 
 @given(st.dictionaries(st.integers(0, 4000), st.integers(0, 255), max_size=4))
 def test_corrupted_archive_is_refused_or_has_safe_paths(changes: dict[int, int]) -> None:
     archive = bytes(changes.get(position, byte) for position, byte in enumerate(_TWO_FILES))
     try:
-        entries = read_index(io.BytesIO(archive), _LIMITS).entries
+        files = read_index(archive).files
     except (InvalidInput, PayloadTooLarge):
         return
-    assert all(is_safe_path(entry.file.path) for entry in entries)
+    assert all(is_safe_path(file.path) for file in files)
 
 
-def test_extraction_follows_no_link_in_the_target(tmp_path: Path) -> None:
+@given(st.integers(100, 30_000))
+def test_index_does_not_depend_on_how_the_archive_arrives(step: int) -> None:
+    archive = pack_files({"a": bytes(range(256)) * 70, "b/" + "n" * 150: b"2" * 8000, "c": b""})
+    reader = ArchiveReader(file := io.BytesIO(), 10)
+    for start in range(0, len(archive), step):
+        file.seek(start)
+        reader.advance(start + file.write(archive[start : start + step]))
+    assert reader.finish(len(archive)) == read_index(archive)
+
+
+def test_download_writes_nothing_outside_its_directory(tmp_path: Path) -> None:
     target, outside = tmp_path / "target", tmp_path / "outside"
     target.mkdir()
     outside.mkdir()
     (target / "a").symlink_to(outside / "file")
     (target / "b").symlink_to(outside)
-    archive = io.BytesIO(_TWO_FILES)
-    with pytest.raises(InvalidInput, match="symbolic link"):
-        extract_files(archive, read_index(archive, _LIMITS).entries, target)
+    first, *others = read_index(_TWO_FILES).files
+    with find_missing_files([first], target)[0].partial.open() as write:
+        write(b"1")
+    for files in (others, [TaskFile(path="../outside/file")]):
+        with pytest.raises(InvalidInput):
+            find_missing_files(files, target)
     assert ((target / "a").read_bytes(), list(outside.iterdir())) == (b"1", [])

@@ -5592,6 +5592,28 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/tasks/{task_id}/collect": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Collect a task's output files again
+         * @description Repeat a collection that has failed. It has ended once `outputs.is_collecting` of the last attempt is false.
+         *
+         *     A task whose instance does not hold its outputs is returned unchanged.
+         */
+        post: operations["collectTaskFiles"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/tasks/{task_id}/download": {
         parameters: {
             query?: never;
@@ -22584,6 +22606,8 @@ export interface components {
         /**
          * TaskFile
          * @description A file or directory. `path` is relative, and empty only for the upload of a single file.
+         *
+         *     A file has the hexadecimal `sha256` of its content, which begins `offset` bytes into the archive.
          */
         TaskFile: {
             /**
@@ -22607,10 +22631,20 @@ export interface components {
              * @default false
              */
             is_executable: boolean;
+            /**
+             * Sha256
+             * @default
+             */
+            sha256: string;
+            /**
+             * Offset
+             * @default 0
+             */
+            offset: number;
         };
         /**
          * TaskFileLimits
-         * @description The most that the inputs of one task may hold, and likewise its outputs. Directories count as files.
+         * @description The disk space that the node has left for files, and how many a task's inputs may have, with directories.
          */
         TaskFileLimits: {
             /**
@@ -22623,7 +22657,7 @@ export interface components {
         };
         /**
          * TaskFileList
-         * @description The files and directories that a task has written, sorted by path.
+         * @description The files and directories that a task has written, sorted by path, with their offsets in the download.
          */
         TaskFileList: {
             /** Files */
@@ -22695,9 +22729,12 @@ export interface components {
         };
         /**
          * TaskOutputs
-         * @description The result of collecting an attempt's output directory. With `error`, nothing was kept.
+         * @description The result of collecting an attempt's output directory. With `error`, nothing was stored.
          *
-         *     `skipped` names the first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
+         *     Attributes:
+         *         skipped: The first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
+         *         is_retained: The collection has failed, and the files remain in the instance, so it can be repeated.
+         *         is_collecting: It is being repeated.
          */
         TaskOutputs: {
             /**
@@ -22721,6 +22758,16 @@ export interface components {
              */
             skipped: string[];
             error: components["schemas"]["TaskError"] | null;
+            /**
+             * Is Retained
+             * @default false
+             */
+            is_retained: boolean;
+            /**
+             * Is Collecting
+             * @default false
+             */
+            is_collecting: boolean;
         };
         /**
          * TaskPage
@@ -34570,13 +34617,44 @@ export interface operations {
             default: components["responses"]["Problem"];
         };
     };
+    collectTaskFiles: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Task"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
     downloadTaskFiles: {
         parameters: {
             query?: {
                 /** @description Only this file, and no archive. */
                 path?: string;
             };
-            header?: never;
+            header?: {
+                /** @description One range of bytes, such as `bytes=1024-`. */
+                range?: string;
+                /** @description Ignore `Range` unless this is the `ETag`. */
+                "if-range"?: string;
+            };
             path: {
                 task_id: string;
             };
@@ -34586,6 +34664,15 @@ export interface operations {
         responses: {
             /** @description The file or the archive. */
             200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            /** @description The requested range of it. */
+            206: {
                 headers: {
                     [name: string]: unknown;
                 };

@@ -29,6 +29,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and $external.temporalSecret (not $external.temporalAddress) -}}
 {{- fail "The embedded Temporal needs no credentials. Set external.temporalAddress, or remove external.temporalSecret." -}}
 {{- end -}}
+{{- if and .Values.external.taskFilesClaim (not .Values.external.existingSecret) -}}
+{{- fail "A single node keeps the files of tasks on its volume. Remove external.taskFilesClaim." -}}
+{{- end -}}
 {{- if or (hasKey $temporal "port") (hasKey $temporal "ui_port") -}}
 {{- fail "The chart sets Temporal's ports itself. Remove config.settings.temporal.port and ui_port." -}}
 {{- end -}}

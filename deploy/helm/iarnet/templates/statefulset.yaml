@@ -68,6 +68,7 @@ spec:
             - {name: IARNET_TEMPORAL__ADDRESS, value: {{ $external.temporalAddress | quote }}}
             - {name: IARNET_SECRETS__KEY_FILE, value: /keys/secrets.key}
             - {name: IARNET_TOKEN_FILE, value: /keys/token}
+            - {name: IARNET_TASKS__DIRECTORY, value: /var/lib/iarnet-files/tasks}
             - name: IARNET_DATABASE_URL
               valueFrom: {secretKeyRef: {name: {{ $external.existingSecret | quote }}, key: database-url}}
             {{- end }}
@@ -105,6 +106,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
             {{- if $external.existingSecret }}
             - {name: keys, mountPath: /keys, readOnly: true}
+            - {name: task-files, mountPath: /var/lib/iarnet-files}
             {{- end }}
             {{- if $external.temporalSecret }}
             - {name: temporal, mountPath: /temporal, readOnly: true}
@@ -137,9 +139,12 @@ spec:
         - {name: keys, emptyDir: {medium: Memory}}
         - {name: secret, secret: {secretName: {{ $external.existingSecret | quote }}}}
         {{- end }}
-  {{- if not $external.existingSecret }}
+        {{- with $external.taskFilesClaim }}
+        - {name: task-files, persistentVolumeClaim: {claimName: {{ . | quote }}}}
+        {{- end }}
+  {{- if not $external.taskFilesClaim }}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - metadata: {name: {{ ternary "data" "task-files" (empty $external.existingSecret) }}}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.persistence.storageClass }}

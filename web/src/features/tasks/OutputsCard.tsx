@@ -1,6 +1,7 @@
-import { useMutation, useQuery } from "@tanstack/react-query";
-import { Download, File } from "lucide-react";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { Download, File, RotateCw } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import { api, unwrap } from "@/api/client";
 import {
   Alert,
@@ -17,7 +18,7 @@ import {
 import { saveFile } from "@/lib/download";
 import { formatBytes } from "@/lib/format";
 import { useT } from "./locales";
-import { selectTask } from "./queries";
+import { selectTask, taskQuery } from "./queries";
 import type { Task } from "./tasks";
 
 const ROWS = 10;
@@ -44,9 +45,10 @@ export function OutputsCard({ task }: { task: Task }) {
         description={
           hasFiles && t("outputs.total", { count: outputs.file_count, size: formatBytes(outputs.size_bytes) })
         }
-        actions={actions}
+        actions={outputs?.is_retained ? <CollectButton task={task} /> : actions}
       />
-      {outputs?.error && <Problem error={outputs.error} className="m-4" />}
+      {outputs?.is_collecting && <Alert title={task.message} className="m-4" />}
+      {outputs?.error && !outputs.is_collecting && <Problem error={outputs.error} className="m-4" />}
       {hasFiles && <FileList id={task.id} />}
       {!hasFiles && !outputs?.error && (
         <EmptyState title={t(task.finished_at ? "outputs.none" : "outputs.pending")} className="py-6" />
@@ -57,6 +59,26 @@ export function OutputsCard({ task }: { task: Task }) {
         </Alert>
       )}
     </Card>
+  );
+}
+
+/** Offer to repeat the collection of outputs that are still in the task's instance. */
+function CollectButton({ task }: { task: Task }) {
+  const t = useT();
+  const client = useQueryClient();
+  const collect = useMutation({
+    mutationFn: () => unwrap(api.POST("/api/v1/tasks/{task_id}/collect", selectTask(task.id))),
+    onSuccess: () => client.invalidateQueries({ queryKey: taskQuery(task.id).queryKey }),
+    onError: toast.error,
+  });
+  return (
+    <Can action="task.manage" project={task.project}>
+      <CopyCliCommand compact args={["tasks", "download", task.id]} />
+      <Button size="sm" loading={collect.isPending} onClick={() => collect.mutate()}>
+        <RotateCw />
+        {t("outputs.collect")}
+      </Button>
+    </Can>
   );
 }
 

@@ -139,6 +139,7 @@ export const en = {
     total_one: "{{count}} file, {{size}}",
     total_other: "{{count}} files, {{size}}",
     download: "Download {{name}}",
+    collect: "Collect again",
     downloadAll: "Download all",
     pending: "The files appear when the task has finished",
     none: "The task left no files",

@@ -133,6 +133,7 @@ export const zh: Translation<typeof en> = {
     title: "输出文件",
     total_other: "{{count}} 个文件，共 {{size}}",
     download: "下载 {{name}}",
+    collect: "重新收集",
     downloadAll: "全部下载",
     pending: "任务结束后将显示文件",
     none: "任务没有留下文件",

@@ -1,0 +1,150 @@
+"""Downloads the outputs of tasks into local directories. Only what is missing there is transferred."""
+
+import os
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import NamedTuple
+
+from iarnet.cli.session import CliSession
+from iarnet.cli.task_client import TaskClient
+from iarnet.cli.task_transfer import translate_os_errors
+from iarnet.cli.transfers import PartialFile, StatusLine, has_content, show_progress
+from iarnet.errors import Conflict, InvalidInput, NotFound
+from iarnet.models.quantity import format_size
+from iarnet.models.task import Task
+from iarnet.models.task_files import TaskFile, is_safe_path
+from iarnet.providers.file_archive import arrange_files
+
+# Reading this much between two missing files is faster than another request.
+_MAX_GAP_BYTES = 1024 * 1024
+
+
+class MissingFile(NamedTuple):
+    """A file to download, and the offset of its content in the archive."""
+
+    partial: PartialFile
+    offset: int
+
+    @property
+    def start(self) -> int:
+        """The offset of the first byte that is missing."""
+        return self.offset + self.partial.position
+
+    @property
+    def end(self) -> int:
+        """The offset after its last byte."""
+        return self.offset + self.partial.size_bytes
+
+
+def save_outputs(session: CliSession, tasks: Sequence[Task], directory: Path, *, by_name: bool = False) -> None:
+    """Download the outputs that finished tasks have. Elements of an array get subdirectories named by their index.
+
+    With `by_name`, each task or array first gets a subdirectory with its name, or without one, the task's ID.
+    """
+    for task in tasks:
+        if task.attempts and (outputs := task.attempts[-1].outputs) and not outputs.error:
+            target = directory / (task.spec.name or task.id) if by_name else directory
+            download_outputs(session, task, target / str(task.index) if task.spec.count > 1 else target)
+
+
+def download_outputs(session: CliSession, task: Task, directory: Path, path: str = "") -> list[TaskFile]:
+    """Download a task's outputs, or the file at `path` among them, into a directory, and return the files.
+
+    Outputs that are still in the task's instance are collected first.
+    """
+    client = TaskClient(session)
+    if task.is_finished and task.attempts and task.attempts[-1].holds_outputs:
+        task = _collect_again(session, client, task)
+    entries = client.list_outputs(task.id)
+    if path:
+        if not (found := next((each for each in entries if (each.path, each.type) == (path, "file")), None)):
+            hint = f"Run `iarnet tasks files {task.id}`."
+            raise NotFound(f"The outputs have no file {path!r}.", where="PATH", hint=hint)
+        entries = [found.model_copy(update={"path": path.rpartition("/")[2]})]
+    with translate_os_errors("write", directory):
+        try:
+            _fetch_missing(session, client, task, find_missing_files(entries, directory))
+        except Conflict:  # a part that an earlier command has left was damaged, and is now discarded
+            _fetch_missing(session, client, task, find_missing_files(entries, directory))
+    files = [file for file in entries if file.type == "file"]
+    if not session.output.json:
+        size = format_size(sum(file.size_bytes for file in files))
+        session.output.print_note(f"Saved {len(files)} file{'s' * (len(files) != 1)} ({size}B) to {directory}.")
+    if not path:
+        report_skipped_outputs(session, task)
+    return files
+
+
+def report_skipped_outputs(session: CliSession, task: Task) -> None:
+    """Print a warning if entries of the task's output directory were not kept."""
+    if task.attempts and (outputs := task.attempts[-1].outputs) and outputs.skipped:
+        more = outputs.skipped_count - len(outputs.skipped)
+        names = ", ".join(outputs.skipped) + (f" and {more} more" if more else "")
+        session.output.print_note(f"Not kept, as links, special files or unusable names: {names}.", style="yellow")
+
+
+def find_missing_files(entries: Sequence[TaskFile], directory: Path) -> list[MissingFile]:
+    """Create the directories among the entries, and return the files that differ, by offset. No link is followed.
+
+    Raises:
+        InvalidInput: A path leads out of the directory, or a symbolic link is in the place of a subdirectory.
+        OSError: A directory cannot be created, or a file cannot be read.
+    """
+    if unsafe := [each.path for each in entries if not is_safe_path(each.path)]:
+        raise InvalidInput(f"The node lists the invalid path {unsafe[0]!r}.", where="path", hint="Check --server.")
+    directory.mkdir(parents=True, exist_ok=True)
+    missing = []
+    for file in arrange_files(entries, sys.maxsize):
+        target = directory / file.path
+        if file.type == "directory":
+            if target.is_symlink():
+                raise InvalidInput(f"{target} is a symbolic link.", where=str(target), hint="Use an empty directory.")
+            target.mkdir(exist_ok=True)
+        elif not has_content(target, file.size_bytes, file.sha256) or _lacks_permission(target, file):
+            partial = PartialFile(target, file.size_bytes, file.sha256, is_executable=file.is_executable)
+            missing.append(MissingFile(partial, file.offset))
+    return sorted(missing, key=lambda each: each.offset)
+
+
+def _lacks_permission(target: Path, file: TaskFile) -> bool:
+    return file.is_executable and not os.access(target, os.X_OK)
+
+
+def _collect_again(session: CliSession, client: TaskClient, task: Task) -> Task:
+    with closing(StatusLine(session.output)) as status:
+        for each in client.collect_outputs(task.id):
+            if (task := each).message and not session.output.json:
+                status.show(task.message)
+    return task
+
+
+def _fetch_missing(session: CliSession, client: TaskClient, task: Task, missing: Sequence[MissingFile]) -> None:
+    total, done = sum(each.partial.size_bytes for each in missing), sum(each.partial.position for each in missing)
+    with show_progress(session.output, "Downloading", total, done) as advance:
+        for group in _group_neighbors(missing):
+            with closing(client.read_outputs(task.id, group[0].start, group[-1].end)) as chunks:
+                _write_files(group, chunks, advance)
+
+
+def _group_neighbors(missing: Sequence[MissingFile]) -> list[list[MissingFile]]:
+    groups: list[list[MissingFile]] = []
+    for each in missing:
+        if groups and each.start - groups[-1][-1].end <= _MAX_GAP_BYTES:
+            groups[-1].append(each)
+        else:
+            groups.append([each])
+    return groups
+
+
+def _write_files(group: Sequence[MissingFile], chunks: Iterator[bytes], advance: Callable[[int], None]) -> None:
+    """Distribute the range of the archive that covers a group among its files."""
+    chunk, chunk_start = b"", group[0].start
+    for file in group:
+        with file.partial.open() as write:
+            while file.start < file.end:
+                while file.start >= chunk_start + len(chunk):
+                    chunk_start, chunk = chunk_start + len(chunk), next(chunks)
+                write(part := chunk[file.start - chunk_start : file.end - chunk_start])
+                advance(len(part))
