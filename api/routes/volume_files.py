@@ -20,7 +20,7 @@ from api.audit import describe_operation, get_request_audit
 from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses, to_iarnet_error
-from api.permissions import require
+from api.permissions import authorize_resource, require
 from api.routes.task_exec import get_permitted_task
 from api.routes.task_files import BINARY, BINARY_CONTENT, DOWNLOAD_HEADERS
 from api.runs.starter import WorkflowStarter
@@ -38,7 +38,9 @@ from iarnet.errors import (
     ProviderError,
     VolumeUnavailable,
 )
+from iarnet.models.access import Resource
 from iarnet.models.base import AppName, PlainText
+from iarnet.models.names import NAMED_VOLUME_TYPE
 from iarnet.models.task import TaskId
 from iarnet.models.volume_transfer import StoredVolumeFile, TransferRequest, VolumeFileList
 from iarnet.providers.base import ExecSession
@@ -50,7 +52,7 @@ _APP_VOLUME, _TASK_VOLUME = "/volumes/{app}/{component}/{volume}", "/tasks/{task
 BODY_LIMITS = {compile_path(f"{router.prefix}{each}/content")[0]: sys.maxsize for each in (_APP_VOLUME, _TASK_VOLUME)}
 """Only the space in the volume limits a file."""
 
-_ON_APP, _ON_TASK = [require("app.exec", "app")], [require("task.exec", "task")]
+_ON_APP, _ON_TASK = [require("resource.bind", "app")], [require("task.exec", "task")]
 _ERRORS = (NotFound, Conflict, ChangeInProgress, VolumeUnavailable, ProviderError, PrerequisiteMissing)
 _DOWNLOAD_RESPONSES = {200: {"description": "The file.", "content": BINARY_CONTENT}, **error_responses(*_ERRORS)}
 _UPLOAD_BODY = {"requestBody": {"content": BINARY_CONTENT}}
@@ -137,6 +139,10 @@ async def _get_app_volume(
     context: ContextDep,
     starter: StarterDep,
 ) -> _Volume:
+    resource = await context.store.resources.find(app)
+    # Whoever may mount a named volume can read and write it. Any other volume is as private as its containers.
+    if not (resource and resource.type == NAMED_VOLUME_TYPE):
+        await authorize_resource(connection, "app.exec", Resource(kind="app", name=app))
     return _Volume(
         connection, context, starter, partial(plan_app_transfer, context.store, app, f"{component}/{volume}")
     )
