@@ -170,13 +170,13 @@ def test_machine_with_a_volume_keeps_its_key_until_the_vendor_reports_its_end(cl
     node = cloud.node
     cloud.create_pool("hidden", "--idle-timeout=1h")
     keeper = worker("store", volumes="{data: /data}", placement="{pool: hidden}", stop_grace_period="0s")
-    url = application(node.directory / "vault", keeper).url
-    assert "allocations create --pool hidden" in " ".join(node.cli("deploy", url, "--name", "vault").err.split())
+    url = application(node.directory / "cellar", keeper).url
+    assert "allocations create --pool hidden" in " ".join(node.cli("deploy", url, "--name", "cellar").err.split())
     wait_for_end(node, cloud.submit("hidden"))
-    node.ok("deploy", url, "--name", "vault")
-    node.ok("apps", "stop", "vault")
-    machine = cloud.wait_for_machine("hidden", "ready", "holds the volume vault/")
-    assert "holds the volume vault/" in " ".join(node.cli("providers", "rm", machine["name"], "--yes").err.split())
+    node.ok("deploy", url, "--name", "cellar")
+    node.ok("apps", "stop", "cellar")
+    machine = cloud.wait_for_machine("hidden", "ready", "holds the volume cellar/")
+    assert "holds the volume cellar/" in " ".join(node.cli("providers", "rm", machine["name"], "--yes").err.split())
 
     cloud.ec2.call("delete_tags", Resources=[machine["instance_id"]], Tags=[{"Key": "iarnet:pool"}])
     cloud.hypervisor.power_off(machine["instance_id"])
@@ -184,8 +184,8 @@ def test_machine_with_a_volume_keeps_its_key_until_the_vendor_reports_its_end(cl
     assert f"provider-{machine['name']}/ssh_key" in node.ok("--json", "env", "secrets", "ls").out
     cloud.ec2.call("terminate_instances", InstanceIds=[machine["instance_id"]])
     assert "terminated at the vendor" in cloud.wait_until_empty("hidden")["problem"]["message"]
-    node.cli("apps", "rm", "vault", "--yes", "--force")
-    node.cli("volumes", "rm", "vault/store/data", "--provider", machine["name"], "--force", "--yes")
+    node.cli("apps", "rm", "cellar", "--yes", "--force")
+    node.cli("volumes", "rm", "cellar/store/data", "--provider", machine["name"], "--force", "--yes")
 
 
 def test_volumes_and_foreign_instances_survive_and_orphans_do_not(cloud: Cloud) -> None:
