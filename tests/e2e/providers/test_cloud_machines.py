@@ -205,8 +205,8 @@ def test_volumes_and_foreign_instances_survive_and_orphans_do_not(cloud: Cloud) 
     )
     copy = {"ImageId": ec2.image, "MinCount": 1, "MaxCount": 1, "SubnetId": ec2.subnet}
     foreign = ec2.call("run_instances", **copy, TagSpecifications=[{"ResourceType": "instance", "Tags": tags}])
-    marked = ec2.call("describe_instances", Filters=[{"Name": "tag:iarnet:volumes", "Values": ["true"]}])
-    assert [each["Instances"][0]["InstanceId"] for each in marked["Reservations"]] == [held["instance_id"]]
+    marked = (e for e in ec2.list_instances("running") if {"Key": "iarnet:volumes", "Value": "true"} in e["Tags"])
+    assert [each["InstanceId"] for each in marked] == [held["instance_id"]]
     survivors = {held["instance_id"], foreign["Instances"][0]["InstanceId"]}
 
     def list_running() -> set[str]:
