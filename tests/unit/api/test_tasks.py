@@ -107,6 +107,18 @@ async def test_a_volume_needs_the_permission_to_bind_and_must_be_of_the_same_pro
             assert (await client.post(path, params={"project": "lab"}, json=body)).status_code == 202
 
 
+async def test_only_the_files_of_a_named_volume_are_open_without_exec(api_context: ApiContext) -> None:
+    catalog, now = api_context.resource_catalog, api_context.clock()
+    for name, type in (("corpus", "files"), ("main", "postgres")):
+        resource = build_resource(catalog, name, type, {}, project="default", actor="admin", now=now)
+        await create_resource(api_context.store, resource)
+    transport, headers = httpx.ASGITransport(create_app(api_context, authenticate)), without("app.exec")
+    async with httpx.AsyncClient(transport=transport, base_url="http://localhost", headers=headers) as limited:
+        named, other = [await limited.get(f"/api/v1/volumes/{name}/server/data/files") for name in ("corpus", "main")]
+    # Neither has been deployed, so a request that is allowed finds no volume.
+    assert (named.status_code, other.status_code, "app.exec" in other.text) == (404, 403, True)
+
+
 async def test_template_substitutes_each_value_once_and_verbatim(client: httpx.AsyncClient) -> None:
     stored = (await client.put(TEMPLATE, json=GREET)).json()
     assert stored["parameters"] == {"greeting": "Hello", "who": None}
