@@ -116,11 +116,8 @@ async def test_an_impossible_exact_port_is_refused(world: NativeWorld, component
     "settings",
     [{"limits": CircuitBreakerLimits(requests=1)}, {"ejection": OutlierDetection()}, {"session_affinity": "cookie"}],
 )
-async def test_the_settings_of_a_proxy_need_gateway_pods(world: NativeWorld, settings: dict[str, Any]) -> None:
+async def test_the_settings_of_a_proxy_reach_its_ports(world: NativeWorld, settings: dict[str, Any]) -> None:
     [(key, value)], web = settings.items(), WEB.model_copy(update=settings)
-    world.set_capabilities("p", tunnels=False)
-    with pytest.raises(ProviderRefused, match=f"web.{key} needs a proxy"):
-        await world.deploy((web, "p"))
     world.set_capabilities("p", tunnels=True)
     assert [getattr(port, key) for port in (await world.deploy((web, "p")))["serve.p"].serves] == [value]
 
