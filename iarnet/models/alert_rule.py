@@ -27,6 +27,9 @@ _DEFAULT_EXPIRY_S = 3600.0
 UsageMetric = Literal[
     "cpu_millis",
     "memory_bytes",
+    "gpu_millis",
+    "gpu_memory_bytes",
+    "storage_bytes",
     "received_bytes_per_s",
     "sent_bytes_per_s",
     "requests_per_s",

@@ -108,6 +108,9 @@ class AnomalyCondition(TypedDict):
     metric: Literal[
         'cpu_millis',
         'memory_bytes',
+        'gpu_millis',
+        'gpu_memory_bytes',
+        'storage_bytes',
         'received_bytes_per_s',
         'sent_bytes_per_s',
         'requests_per_s',
@@ -3579,6 +3582,9 @@ class ThresholdCondition(TypedDict):
     metric: Literal[
         'cpu_millis',
         'memory_bytes',
+        'gpu_millis',
+        'gpu_memory_bytes',
+        'storage_bytes',
         'received_bytes_per_s',
         'sent_bytes_per_s',
         'requests_per_s',

@@ -21,6 +21,9 @@ _MIN_RELATIVE_DEVIATION = 0.1
 _MIN_DEVIATIONS = {
     "cpu_millis": 20,
     "memory_bytes": 8 * 2**20,
+    "gpu_millis": 20,
+    "gpu_memory_bytes": 64 * 2**20,
+    "storage_bytes": 8 * 2**20,
     "received_bytes_per_s": 10_000,
     "sent_bytes_per_s": 10_000,
     "requests_per_s": 0.25,

@@ -6995,7 +6995,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s";
             /**
              * Direction
              * @default both
@@ -23334,7 +23334,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
             /** Above */
             above: number | null;
             /** Below */
@@ -24684,7 +24684,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
             /** Above */
             above?: number | null;
             /** Below */
@@ -24716,7 +24716,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s";
             /**
              * Direction
              * @default both

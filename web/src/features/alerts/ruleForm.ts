@@ -14,6 +14,9 @@ export const USAGE_METRICS: readonly UsageMetric[] = [
   "requests_per_s",
   "cpu_millis",
   "memory_bytes",
+  "gpu_millis",
+  "gpu_memory_bytes",
+  "storage_bytes",
   "received_bytes_per_s",
   "sent_bytes_per_s",
 ];
