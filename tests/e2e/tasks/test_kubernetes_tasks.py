@@ -33,7 +33,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 _SMALL = {"cpu_millis": 100}
 _DISK = {"storage_bytes": 5 * MIB}
-_WAIT = "trap 'echo bye; exit 0' TERM; echo ready; until [ -e /go ]; do sleep 0.2; done; echo done; exit 7"
+# A stop also signals `sleep`, whose end the shell would report if it ran in the foreground.
+_WAIT = "trap 'echo bye; exit 0' TERM; echo ready; until [ -e /go ]; do sleep 0.2 & wait; done; echo done; exit 7"
 
 
 @dataclass
