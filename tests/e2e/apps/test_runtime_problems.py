@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -62,6 +63,8 @@ def test_an_estimate_has_headroom_and_kills_are_reported(running: NodeProcess, t
     assert "Its limit is 256Mi" in " ".join(running.ok("status", app).out.split())
     assert problem["remedy"] in list_events(running, app, "instance.oom-killed")[0]["message"]
 
+    # Kills within the same second count as one.
+    until(lambda: f"{datetime.now(UTC):%H:%M:%S}" not in problem["message"], "the next second has begun")
     killed = running.cli("exec", "-a", app, "web", *ALLOCATE.split())
     assert killed.code == 137
     assert "ran out of memory and was killed" in killed.err
