@@ -110,8 +110,9 @@ class TaskJanitor:
         """Forget the own volumes that are neither present nor needed, and return the keys of the volumes to keep."""
         present = {each.name for each in objects if each.kind == "volume"}
         recorded = {each.key for each in await self._store.volumes.list(TASK_APP) if each.provider_id == provider_id}
-        kept = set()
-        for key in filter(parse_own_volume_key, present | recorded):
+        # Each is recorded before it is created. One without a record is newer than the backup of a restored node.
+        kept = {*filter(parse_own_volume_key, present - recorded)}
+        for key in filter(parse_own_volume_key, recorded):
             with suppress(NotFound):
                 task = await self._store.tasks.get(key.partition("/")[0])
                 if OwnVolumeLocation(provider_id=provider_id, key=key) in list_kept_volumes(task):

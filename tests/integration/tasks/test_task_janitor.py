@@ -7,6 +7,8 @@ from typing import cast
 
 import pytest
 
+from iarnet.models.component import Volume
+from iarnet.models.volume import VolumeRecord
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.providers.base import Providers
 from iarnet.store.factory import open_store
@@ -27,3 +29,20 @@ async def test_network_stays_for_the_idle_timeout(tmp_path: Path, idle_timeout_s
         janitor.schedule_cleanup(provider.info.id)
         await janitor.clean_up(provider)
     assert [each.kind for each in await provider.list_managed_objects("me")] == left
+
+
+@pytest.mark.parametrize(("is_recorded", "left"), [(True, []), (False, ["abc/home-1"])])
+async def test_home_that_a_restored_store_never_knew_is_kept(
+    tmp_path: Path, is_recorded: bool, left: list[str]
+) -> None:
+    harness = MemoryHarness("me", TASK_APP)
+    provider, home = harness.provider, Volume(name="home", path="/root", key="abc/home-1")
+    spec = instance_spec(harness, name="iarnet-task-abc-1", kind="job", epoch=TASK_EPOCH, volumes=(home,))
+    await provider.deploy(spec)
+    store = await open_store(f"sqlite:///{tmp_path}/state.db", lambda: datetime.now(UTC))
+    providers = cast(Providers, {provider.info.id: provider})
+    async with aclosing(store), aclosing(TaskJanitor(store, providers, "me")) as janitor:
+        if is_recorded:
+            await store.volumes.record([VolumeRecord(app=TASK_APP, key="abc/home-1", provider_id=provider.info.id)])
+        await janitor.clean_up(provider)
+    assert [each.name for each in await provider.list_managed_objects("me") if each.kind == "volume"] == left
