@@ -23,6 +23,8 @@ from tools.cluster.kubernetes.certificates import Authority
 _POD_SUBNETS, _SERVICE_SUBNET, _API_SERVICE_IP = "10.133.0.0/16", "10.134.0.0/16", "10.134.0.1"
 _SANDBOX_IMAGE = "iarnet.invalid/pause:1"
 _CONTROL_GROUPS = Path("/sys/fs/cgroup")
+# The kubelet has no option for this path, so all nodes share it.
+_DEVICE_PLUGIN_SOCKET = Path("/var/lib/kubelet/device-plugins/kubelet.sock")
 _RESTART_DELAY_S = 0.5
 _TIMEOUT_S = 240
 
@@ -215,7 +217,10 @@ class Components:
             "hostname-override": name,
             "node-ip": host.ip,
         }
+        _DEVICE_PLUGIN_SOCKET.unlink(missing_ok=True)
         self._spawn(f"{name}-kubelet", host, "kubelet", *_format_options(options))
+        # A kubelet removes the socket and then binds it. Of two that do so at the same time, one exits.
+        self._wait_for(f"{name}-kubelet", _DEVICE_PLUGIN_SOCKET.exists)
 
     def _start_proxy(self, name: str) -> None:
         options = {
