@@ -161,6 +161,7 @@ nav:
           - architecture.md
           - architecture/apps.md
           - architecture/federation.md
+          - architecture/inference.md
           - architecture/data.md
           - architecture/monitoring.md
           - architecture/tasks.md
