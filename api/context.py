@@ -26,6 +26,7 @@ from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.forwarded_requests import ApiForwarding
 from iarnet.federation.groups.service import GroupService
 from iarnet.federation.sharing.leases import LeaseService
+from iarnet.inference.services import InferenceServices
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduler import PolicyName
@@ -120,6 +121,7 @@ class ApiContext:
     adoption: AdoptionService | None = None
     forwarding: ApiForwarding | None = None
     tasks: TaskService | None = None
+    inference: InferenceServices | None = None
     groups: GroupService | None = None
     gateway: Gateway | None = None
     domain_servers: DomainServerLookup | None = None

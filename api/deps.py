@@ -11,6 +11,8 @@ from api.context import ApiContext
 from api.permissions import PrincipalDep
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
+from iarnet.errors import Conflict
+from iarnet.inference.services import InferenceServices
 
 
 async def get_api_context(connection: HTTPConnection) -> ApiContext:
@@ -54,12 +56,20 @@ async def get_run_monitor(context: ContextDep) -> WorkflowRunMonitor:
     return WorkflowRunMonitor(client=context.temporal, store=context.store)
 
 
+async def get_inference_services(context: ContextDep) -> InferenceServices:
+    """Return the services for AI models. Raises `Conflict` if the process has none."""
+    if context.inference is None:
+        raise Conflict("This process serves no models.", where="models", hint="Use the API of a node.")
+    return context.inference
+
+
 async def hold_write_lock(request: Request) -> AsyncIterator[None]:
     """Serialize writes that are validated against the result of the previous write."""
     async with request.app.state.write_lock:
         yield
 
 
+InferenceDep = Annotated[InferenceServices, Depends(get_inference_services)]
 StarterDep = Annotated[WorkflowStarter, Depends(get_workflow_starter)]
 RunsDep = Annotated[WorkflowRunMonitor, Depends(get_run_monitor)]
 WriteLockDep = Annotated[None, Depends(hold_write_lock, scope="function")]

@@ -47,6 +47,7 @@ from workers.wiring.apps import wire_apps
 from workers.wiring.base import Wiring, enter_stage
 from workers.wiring.data import wire_data
 from workers.wiring.federation import wire_federation
+from workers.wiring.inference import wire_inference
 from workers.wiring.monitoring import wire_monitoring
 from workers.wiring.network import wire_network
 from workers.wiring.planning import wire_planning
@@ -69,6 +70,7 @@ _WIRING_FUNCTIONS = (
     wire_monitoring,
     wire_apps,
     wire_federation,
+    wire_inference,
     wire_versioning,
 )
 

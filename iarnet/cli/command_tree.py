@@ -23,7 +23,7 @@ HELP_SECTIONS = {
     ),
     "Applications": ("apps", "deployments", "env", "environments", "domains", "services", "alerts"),
     "Data": ("resources", "volumes", "backups"),
-    "Compute": ("tasks", "claims"),
+    "Compute": ("tasks", "claims", "models"),
     "Operate": ("providers", "network", "admin", "node"),
 }
 
@@ -483,6 +483,17 @@ def _load_claims() -> Command:
     )
 
 
+def _load_models() -> Command:
+    from iarnet.cli.commands import models
+
+    return Group(
+        "Serve AI models, and list those of the network.",
+        {
+            "ls": models.list_models,
+        },
+    )
+
+
 def _load_providers() -> Command:
     from iarnet.cli.commands import allocations, drain, gpus, pools, providers, scheduler, simulate
 
@@ -678,6 +689,7 @@ COMMANDS = {
     "backups": _load_backups,
     "tasks": _load_tasks,
     "claims": _load_claims,
+    "models": _load_models,
     "providers": _load_providers,
     "network": _load_network,
     "admin": _load_admin,

@@ -23,6 +23,9 @@ class LocalReplicas(Protocol):
     def list_replicas(self) -> Sequence[ModelReplica]:
         """Return all replicas as of their latest checks, with their current open requests. Performs no I/O."""
 
+    def is_offered(self, model: str) -> bool:
+        """Return whether members may call a model: `agent.supported_models` is empty, or lists it."""
+
     def send(
         self, replica: ModelReplica, route: InferenceRoute, request: Mapping[str, Any]
     ) -> AbstractAsyncContextManager[EngineResponse]:

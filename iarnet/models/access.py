@@ -50,6 +50,8 @@ Action = Literal[
     "lease.manage",
     "lease.read",
     "logs.read",
+    "model.call",
+    "model.manage",
     "network.invite",
     "network.manage",
     "network.read",
@@ -119,6 +121,9 @@ Action = Literal[
 
 `task.run_process` is needed in addition to `task.run` for a task that runs directly on a host. It is meant for
 administrators.
+
+`model.call` sends requests to the network's AI models, whose tokens are metered to the project. `model.manage` adds
+model servers. Model names are node-wide, so a server gets the prompts of every project that requests its name.
 
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 
@@ -215,6 +220,8 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "lease.manage": ActionRule("node", "operator"),
     "lease.read": ActionRule("node", "viewer"),
     "logs.read": ActionRule("project", "viewer"),
+    "model.call": ActionRule("project", "deployer"),
+    "model.manage": ActionRule("node", "operator"),
     "network.invite": ActionRule("node", "administrator"),
     "network.manage": ActionRule("node", "administrator"),
     "network.read": ActionRule("node", "viewer"),
@@ -290,6 +297,7 @@ ResourceKind = Literal[
     "endpoint",
     "group",
     "lease",
+    "model",
     "node",
     "peer",
     "project",

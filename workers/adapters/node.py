@@ -18,6 +18,7 @@ from activities.watches import WatchActivities, request_healing
 from iarnet.config.settings import Settings
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.federation.groups.service import GroupService
+from iarnet.inference.services import InferenceServices
 from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
@@ -30,6 +31,7 @@ from iarnet.tasks.service import TaskService
 from iarnet.traffic.firewall.controller import FirewallController
 from workers.adapters.control import NodeControl
 from workers.adapters.host_providers import list_host_candidates
+from workers.adapters.inference import create_inference_services
 from workers.adapters.local import LocalAdapters
 from workers.adapters.local_cluster import LocalCluster
 from workers.adapters.peer_providers import PeerProviderSupervisor
@@ -57,6 +59,7 @@ class NodeAdapters(LocalAdapters):
     machines: GangMachines
     backup_targets: BackupTargets
     groups: GroupService
+    inference: InferenceServices
     watches: WatchActivities
     firewall: FirewallController
     select_node: NodeSelector
@@ -134,6 +137,7 @@ async def open_node_adapters(
             program=settings.backups.restic,
         ),
         groups=groups,
+        inference=create_inference_services(local),
         watches=watches,
         firewall=FirewallController(
             store, providers, local.gateways, local_id, watches.start_change, settings.egress

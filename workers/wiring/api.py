@@ -54,6 +54,7 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         adoption=node.control.adoption if network else None,
         forwarding=node.control.forwarding if network else None,
         tasks=node.tasks,
+        inference=node.inference,
         groups=node.groups if network else None,
         membership=network.membership if network else None,
         gateway=node.gateway if settings.gateway.enabled or not supervisor.can_own_providers else None,

@@ -1,0 +1,12 @@
+"""The parts of inference that the API and the methods between members share."""
+
+from dataclasses import dataclass
+
+from iarnet.inference.replicas import ReplicaPool
+
+
+@dataclass(frozen=True, kw_only=True)
+class InferenceServices:
+    """One instance per process. Creating it performs no I/O."""
+
+    replicas: ReplicaPool
