@@ -9,6 +9,7 @@ from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.environment import PreviewOwner
 from iarnet.models.project import DEFAULT_PROJECT
+from iarnet.models.quantity import format_size
 
 ManagedKind = Literal["template", "external", "capacity", "plugin"]
 """What stands behind a resource: an application of the same name, a URL, an allocation, or a plugin's code."""
@@ -33,6 +34,24 @@ class ResourcePlacement(Value):
     pool: ComponentName | None = None
 
 
+class ModelPreparation(Value):
+    """The progress of a model server that has not answered its first request yet.
+
+    Until the step `starting`, its instance only holds its capacity and its volume.
+    """
+
+    step: Literal["reserving", "downloading", "uploading", "starting"] = "reserving"
+    done_bytes: int = 0
+    total_bytes: int = 0
+
+    def describe(self) -> str:
+        """Return a sentence for lists of resources and replicas."""
+        if self.step in ("reserving", "starting"):
+            return "Reserving capacity." if self.step == "reserving" else "Loading the model."
+        sizes = f"{format_size(self.done_bytes)}B of {format_size(self.total_bytes)}B"
+        return f"{self.step.capitalize()} the weights: {sizes}."
+
+
 class ManagedResource(Value):
     """A database, a store or capacity. Resources and applications share one name space.
 
@@ -48,6 +67,8 @@ class ManagedResource(Value):
         is_deleting: Its deletion has begun, so nothing may be bound to it.
         is_upgrading: A major upgrade has begun and not ended, so nothing may write to it (decision 0180).
         upgrade_backup_id: The backup of that upgrade, once it is complete.
+        model: For a type with an `engine`, the name by which clients request its model.
+        preparation: Set until that model has answered its first request. Until then, it gets no others.
     """
 
     name: AppName
@@ -66,6 +87,8 @@ class ManagedResource(Value):
     is_deleting: bool = False
     is_upgrading: bool = False
     upgrade_backup_id: str = ""
+    model: str = ""
+    preparation: ModelPreparation | None = None
     actor: str = SYSTEM_ACTOR
     created_at: Timestamp
 

@@ -19,7 +19,10 @@ VERSION_SETTING = "version"
 PLACEHOLDER = re.compile(r"\{\{\s*(\w+)\s*\}\}")
 BINDING_PLACEHOLDERS = frozenset({"host", "port", "password", "path"})
 """Placeholders that only binding variables may use. No setting can have one of these names."""
+WEIGHTS_VOLUME, WEIGHTS_DIRECTORY = "data", "weights"
+"""The volume of a model server, and the directory in it that holds the model's files."""
 
+WeightsFormat = Literal["gguf", "safetensors"]
 SettingName = Annotated[str, StringConstraints(pattern=r"^[a-z][a-z0-9_]{0,39}$")]
 SettingValue = StrictBool | StrictInt | StrictStr
 Command = Annotated[tuple[str, ...], Field(min_length=1)]
@@ -130,6 +133,43 @@ class BackupCommands(Value):
     paths: tuple[ContainerPath, ...] = ()
 
 
+class EngineTemplate(Value):
+    """How the component of a model server is called, and which models it can run.
+
+    If the type has a password, the engine takes it as its API key.
+
+    Attributes:
+        path: The prefix of the OpenAI-compatible routes at `port`.
+        model_name: The engine's own name for its model. `{{name}}` stands for the resource's name.
+        architectures: The values of `architectures` in `config.json` that it reads from safetensors. Empty means all.
+        reads_shards: Whether it reads a GGUF file that is split into parts.
+        gpu_settings: Settings that a server with GPUs gets, such as another image.
+        memory_overhead: The memory that it needs besides the weights and the KV cache, such as `512Mi`.
+        storage_factor: The disk space that it needs, as a multiple of the weights' size.
+    """
+
+    port: int = Field(ge=1, le=65535)
+    path: str = Field(default="/v1", pattern=r"^(/[\w.-]+)*$")
+    model_name: str = Field(default="{{name}}", min_length=1)
+    formats: tuple[WeightsFormat, ...] = Field(min_length=1)
+    architectures: tuple[str, ...] = ()
+    reads_shards: bool = False
+    requires_gpu: bool = False
+    gpu_settings: dict[SettingName, SettingValue] = {}
+    memory_overhead: str = "512Mi"
+    storage_factor: int = Field(default=1, ge=1, le=10)
+
+    @model_validator(mode="after")
+    def _check_values(self) -> Self:
+        parse_size(self.memory_overhead)
+        _check_placeholders("model_name", self.model_name, {"name"})
+        return self
+
+    def render_model_name(self, resource: str) -> str:
+        """Return the name under which the server with this resource name lists and accepts its model."""
+        return PLACEHOLDER.sub(resource, self.model_name)
+
+
 class ResourceType(Value):
     """A template for managed resources.
 
@@ -142,6 +182,7 @@ class ResourceType(Value):
         shell: The server's own client, signed in from the instance's environment. It reads a terminal or a script.
         upgrade: How data reaches another major version: the new server reads the old volume (`in-place`), or a dump
             must be restored into an empty one (`restore`).
+        engine: Makes its resources model servers, which `iarnet models serve` creates.
     """
 
     name: ComponentName
@@ -153,12 +194,13 @@ class ResourceType(Value):
     rotate: Command | None = None
     shell: Command | None = None
     upgrade: Literal["in-place", "restore"] = "in-place"
+    engine: EngineTemplate | None = None
 
     @model_validator(mode="after")
     def _check_references(self) -> Self:
         if reserved := sorted({"name", *BINDING_PLACEHOLDERS} & self.settings.keys()):
             raise ValueError(f"a setting cannot be named {reserved[0]!r}")
-        known = {"name", *self.settings}
+        known = {"name", *self.settings, *(["threads"] if self.engine else [])}
         available = {"host": self.binding.port, "port": self.binding.port, "path": self.binding.mount}
         available_names = {name for name, source in (available | {"password": self.has_password}).items() if source}
         _check_placeholders("component", self.component, known)
@@ -176,6 +218,10 @@ class ResourceType(Value):
             raise ValueError("rotate requires a password: set one of the component's secrets to `password`")
         if self.rotate and self.volumes and not self.backup:
             raise ValueError("rotate requires backup commands, because a copied volume would hold an old password")
+        if self.engine and WEIGHTS_VOLUME not in self.volumes:
+            raise ValueError(f"an engine requires the volume {WEIGHTS_VOLUME!r}, which holds the weights")
+        if self.engine and (unknown := sorted(self.engine.gpu_settings.keys() - self.settings.keys())):
+            raise ValueError(f"engine.gpu_settings names {unknown[0]!r}, which is not a setting")
         return self
 
     @property

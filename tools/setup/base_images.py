@@ -18,7 +18,8 @@ class Image:
     """A build directory under `images/` and the tags that it provides. The first tag is pulled if possible.
 
     `context_files` returns a version string and the host files that the Dockerfile copies. `exact` marks an image
-    whose software matches its tags, so it is never rebuilt.
+    whose software matches its tags, so it is never rebuilt. `for_journeys` adds an image that is not `core` to those
+    of `make journeys`.
     """
 
     folder: str
@@ -27,6 +28,7 @@ class Image:
     core: bool = True
     context_files: Callable[[], tuple[str, Files]] = lambda: ("", [])
     exact: bool = False
+    for_journeys: bool = False
 
 
 def collect_certificates() -> tuple[str, Files]:
@@ -149,7 +151,7 @@ TOOLCHAINS = (
 
 if shutil.which("micromamba"):
     IMAGES += (
-        Image("conda", ("iarnet-conda:latest",), core=False, context_files=collect_micromamba),
+        Image("conda", ("iarnet-conda:latest",), core=False, context_files=collect_micromamba, for_journeys=True),
         _conda_server(
             "mongo", _tags("mongo", "7 8 6 5 8.0 7.0 6.0 latest"), "mongodb=7", "mongo-tools=100.13", "nodejs=22"
         ),
@@ -161,6 +163,8 @@ if shutil.which("micromamba"):
             "pgvector",
         ),
         _conda_server("seaweedfs", ("chrislusf/seaweedfs:4.18",), "seaweedfs=4.18"),
+        replace(_conda_server("ollama", ("ollama/ollama:0.24.0",), "ollama=0.24.0=cpu*"), for_journeys=True),
+        _conda_server("llama-cpp", ("ghcr.io/ggml-org/llama.cpp:server-b9222",), "llama.cpp=9222=cpu*"),
     )
     TOOLCHAINS += (
         *(

@@ -29,12 +29,13 @@ PULL_SECONDS = 600
 BUILD_SECONDS = 1800
 
 
-def ensure_images(host: str, *, every: bool = False, toolchains: bool = False) -> None:
-    """Make the core images available, the optional ones with `every`, and also more languages with `toolchains`."""
+def ensure_images(host: str, *, journeys: bool = False, every: bool = False, toolchains: bool = False) -> None:
+    """Make the core images available, and optionally those of the journeys, all of them, or also more languages."""
     require_programs({"docker": "docker.io"})
     watch = Stopwatch()
     images = Images(host)
-    wanted = [image for image in IMAGES if every or toolchains or image.core] + list(TOOLCHAINS if toolchains else ())
+    wanted = [image for image in IMAGES if every or toolchains or image.core or (journeys and image.for_journeys)]
+    wanted += TOOLCHAINS if toolchains else ()
     missing = images.find_missing(wanted)
     if missing and images.can_pull():
         missing = images.pull(missing)

@@ -101,7 +101,7 @@ def main() -> None:
             prometheus.ensure_prometheus()
         if arguments.all and platform.machine() == "x86_64":
             guests.ensure_guest("minimal")
-        images.ensure_images(host, every=arguments.all, toolchains=arguments.toolchains)
+        images.ensure_images(host, journeys=arguments.journeys, every=arguments.all, toolchains=arguments.toolchains)
         if download:
             download.result()
             console.ensure_node()

@@ -25,6 +25,10 @@ _BUILTIN_NAMES = (
     "s3",
     "files",
     "duckdb",
+    # `iarnet models serve` prefers engines in this order.
+    "llama-cpp",
+    "ollama",
+    "vllm",
 )
 
 

@@ -19,7 +19,7 @@ from iarnet.analysis.service_catalog import BACKING_SERVICES, BackingService
 from iarnet.data.resource_types.templates import DECLARATION_FILE, render_declaration
 from iarnet.errors import InvalidComponent, InvalidConfig
 from iarnet.models.component import HealthCheck
-from iarnet.models.resource_type import VERSION_SETTING, ResourceType
+from iarnet.models.resource_type import VERSION_SETTING, WEIGHTS_VOLUME, ResourceType
 
 _HINT = "See docs/resource-types.md for the format."
 # A resource is one instance of a ready-made image, which only bindings can reach.
@@ -39,6 +39,45 @@ _COMMON: dict[str, Any] = {
         "kind": "database",
         "resources": {"cpu": "{{cpu}}", "memory": "{{memory}}", "storage": "{{storage}}"},
     },
+}
+_ENGINE: dict[str, Any] = {
+    "settings": {
+        "cpu": {"default": "1", "description": "CPU cores to reserve. The engine runs one thread on each."},
+        "gpus": {"type": "integer", "default": 0, "minimum": 0, "maximum": 64, "description": "GPUs to reserve."},
+        "context_length": {
+            "type": "integer",
+            "default": 4096,
+            "minimum": 16,
+            "maximum": 2**24,
+            "description": "The most tokens of a prompt and its answer.",
+        },
+        "parallel": {
+            "type": "integer",
+            "default": 4,
+            "minimum": 1,
+            "maximum": 1024,
+            "description": "How many requests it answers at the same time.",
+        },
+        "weights": {
+            "default": ".",
+            "pattern": r"[\w.+=@,/-]+",
+            "immutable": True,
+            "description": "The GGUF file among the model's files, or `.` for all of them.",
+        },
+        "embedding": {
+            "type": "boolean",
+            "default": False,
+            "immutable": True,
+            "description": "Whether the model computes embeddings.",
+        },
+        "nightly_backup": {
+            "type": "boolean",
+            "default": False,
+            "immutable": True,
+            "description": "Start with the nightly backup schedule.",
+        },
+    },
+    "component": {"resources": {"gpu": "{{gpus}}"}, "volumes": {WEIGHTS_VOLUME: "/data"}},
 }
 
 
@@ -79,7 +118,7 @@ def _build_base(root: YamlNode, bases: Mapping[str, ResourceType]) -> dict[str, 
         if service.text("service") not in services:
             raise service.error(f"There is no service {service.raw[:60]!r}.", did_you_mean(service.raw, services))
         return _merge(_COMMON, _describe_service(services[service.raw]))
-    return _COMMON
+    return _merge(_COMMON, _ENGINE) if get_yaml_node(root, "engine") else _COMMON
 
 
 def _describe_service(service: BackingService) -> dict[str, Any]:
@@ -167,9 +206,10 @@ def _check_declaration(resource_type: ResourceType, root: YamlNode) -> None:
     except InvalidComponent as error:
         raise _locate(root, "component").error(error.message, error.hint) from None
     assert declared is not None
-    port = resource_type.binding.port
-    if port and port not in [each.port for each in declared.components[0].facts.get("ports", ())]:
-        raise _locate(root, "binding", "port").error(f"binding.port {port} is not one of the component's ports.")
+    engine = resource_type.engine
+    for key, port in (("binding", resource_type.binding.port), ("engine", engine and engine.port)):
+        if port and port not in [each.port for each in declared.components[0].facts.get("ports", ())]:
+            raise _locate(root, key, "port").error(f"{key}.port {port} is not one of the component's ports.")
 
 
 def _locate(node: YamlNode, *keys: str) -> YamlNode:

@@ -129,6 +129,8 @@ def _format_values(resource_type: ResourceType, name: str, settings: Mapping[str
             values[key] = str(parse_milli_units(value) / 1000)
         else:
             values[key] = format_setting(value)
+    if resource_type.engine:
+        values["threads"] = str(max(1, int(float(values.get("cpu", 1)))))
     return values
 
 

@@ -24,6 +24,7 @@ from iarnet.models.resource_type import PASSWORD_SECRET, RESOURCE_COMPONENT, Res
 
 ROOT = Path(__file__).parents[4]
 TYPES = load_builtin_types()
+DATA_TYPES = [name for name, each in TYPES.items() if not each.engine]
 MINIMAL = "name: own\ncomponent:\n  image: own:1\n  health: none\n"
 CUSTOM = """\
 name: own
@@ -56,7 +57,7 @@ def test_every_file_is_a_built_in_type() -> None:
     assert {file.stem for file in files} == set(TYPES) == {each.name for each in TYPES.values()}
 
 
-@pytest.mark.parametrize("name", TYPES)
+@pytest.mark.parametrize("name", DATA_TYPES)
 def test_built_in_type_is_a_private_singleton_with_data(name: str) -> None:
     resource_type = TYPES[name]
     component = render_component(resource_type)
@@ -69,7 +70,7 @@ def test_built_in_type_is_a_private_singleton_with_data(name: str) -> None:
     assert any("{secret}" in value for value in env.values()) == resource_type.has_password
 
 
-@pytest.mark.parametrize("name", TYPES)
+@pytest.mark.parametrize("name", DATA_TYPES)
 def test_built_in_type_is_documented(name: str) -> None:
     text, resource_type = (ROOT / "docs" / "resource-types.md").read_text(), TYPES[name]
     variables = ", ".join(f"`{variable}`" for variable in resource_type.binding.env)
@@ -183,6 +184,8 @@ def test_unknown_type_suggests_the_closest() -> None:
         (MINIMAL + "settings: {size: {type: integer, default: big}}", 5, "must be an integer"),
         (MINIMAL + "settings: {size: {pattern: '('}}", 5, "regular expression"),
         (MINIMAL + "backup: {dump: [dump]}", 5, "backup.restore"),
+        (MINIMAL + "engine: {port: 80, formats: [gguf]}", 5, "not one of the component's ports"),
+        (MINIMAL + "engine: {port: 80, formats: [gguf], gpu_settings: {tag: cuda}}", 1, "not a setting"),
         (MINIMAL + "upgrade: restore", 1, "requires backup commands"),
         (MINIMAL + "rotate: [passwd]", 1, "requires a password"),
         ("name: own\nextends: mysql\nbackup: null", 1, "old password"),
