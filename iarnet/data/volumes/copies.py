@@ -1,7 +1,7 @@
 """Prepares the named volumes of attempts, and keeps the cached copies that read-only mounts use (decision 0315)."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
@@ -11,7 +11,13 @@ from weakref import WeakValueDictionary
 import structlog
 
 from iarnet.data.volumes.lifecycle import VolumeHelpers
-from iarnet.data.volumes.mounts import MountedVolumes, index_target, require_equal_checksums, send_changes
+from iarnet.data.volumes.mounts import (
+    MountedVolumes,
+    index_target,
+    require_equal_checksums,
+    send_changes,
+    track_progress,
+)
 from iarnet.errors import (
     IarnetError,
     InsufficientCapacity,
@@ -40,7 +46,6 @@ from iarnet.tasks.base import TaskPolicy
 
 _RETENTION = timedelta(days=1)
 _CLEANUP_INTERVAL_S = 5.0
-_PROGRESS_INTERVAL_S = 3.0
 _MAX_PASSES = 3
 # For the file system of a cluster's claim, and for directories, which a measurement leaves out.
 _SPARE_BYTES = 64 * MIB
@@ -234,7 +239,12 @@ class VolumeCopies:
         self, request: _Request, source: MountedVolumes, target: MountedVolumes, size: int
     ) -> tuple[VolumeScan, CopyResult]:
         """Send what differs, and again if the source has changed meanwhile or the connection was lost."""
-        async with self._report_progress(request, size) as on_progress:
+        subject, total = f"Copying volume {request.volume.name} to {request.provider_id}", format_size(size)
+        await self._report(request.task, f"{subject}: {total}B.")
+        async with track_progress(
+            lambda count: self._report(request.task, f"{subject}: {format_size(min(count, size))}B of {total}B."),
+            lambda: fault_injection.crash_if_fault_armed("volume-copy.transferring"),
+        ) as on_progress:
             for remaining in reversed(range(_MAX_PASSES)):
                 try:
                     await index_target(source, target)
@@ -266,31 +276,6 @@ class VolumeCopies:
                 await provider.remove(task.attempts[-1].instance, TASK_EPOCH)
                 target = await stack.enter_async_context(self.helpers.open(helper, reader))
             yield target
-
-    @asynccontextmanager
-    async def _report_progress(self, request: _Request, size: int) -> AsyncIterator[Callable[[int], None]]:
-        """Yield a function that counts transferred bytes, which the task's message shows."""
-        sent, subject = 0, f"Copying volume {request.volume.name} to {request.provider_id}"
-
-        def count(chunk_bytes: int) -> None:
-            nonlocal sent
-            sent += chunk_bytes
-            fault_injection.crash_if_fault_armed("volume-copy.transferring")
-
-        async def report() -> None:
-            while True:
-                await asyncio.sleep(_PROGRESS_INTERVAL_S)
-                await self._report(
-                    request.task, f"{subject}: {format_size(min(sent, size))}B of {format_size(size)}B."
-                )
-
-        await self._report(request.task, f"{subject}: {format_size(size)}B.")
-        reporter = asyncio.create_task(report())
-        try:
-            yield count
-        finally:
-            reporter.cancel()
-            await asyncio.gather(reporter, return_exceptions=True)
 
     async def _list_copies(self, request: _Request) -> list[VolumeCopy]:
         """Return the volume's copies that exist on the provider, and forget those that do not."""

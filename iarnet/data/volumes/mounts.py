@@ -4,11 +4,12 @@ Names, content, holes, links, owners, modes, modification times, POSIX ACLs and 
 Sockets are left out. A helper that is not root owns all that it writes. Every function raises like `AgentCall.run`.
 """
 
+import asyncio
 import json
 import posixpath
 import zlib
-from collections.abc import AsyncGenerator, AsyncIterable, Callable, Sequence
-from contextlib import aclosing, suppress
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass
 
 from iarnet.data.volumes.agent import encode_message
@@ -31,6 +32,7 @@ AGENT_COMMAND = ("python3", "-I", "-X", "utf8", AGENT_PATH)
 
 _STATE_DIRECTORY = "/var/tmp"
 _MAX_LISTING_BYTES = 2 << 20
+_PROGRESS_INTERVAL_S = 2.0
 
 
 @dataclass(frozen=True)
@@ -156,6 +158,35 @@ class MountedVolumes:
 async def index_target(source: MountedVolumes, target: MountedVolumes) -> None:
     """Tell the source's helper which blocks the target has. This reads all of the target, and none of the source."""
     await source.prepare_call("load").run_from(target.prepare_call("index").stream())
+
+
+@asynccontextmanager
+async def track_progress(
+    report: Callable[[int], Awaitable[object]], on_chunk: Callable[[], None]
+) -> AsyncIterator[Callable[[int], None]]:
+    """Yield a function that counts transferred bytes. `report` gets their sum periodically, and after a success.
+
+    `on_chunk` is called with each count, which lets a fault be injected during the transfer.
+    """
+    total = 0
+
+    def count(size: int) -> None:
+        nonlocal total
+        total += size
+        on_chunk()
+
+    async def report_periodically() -> None:
+        while True:
+            await asyncio.sleep(_PROGRESS_INTERVAL_S)
+            await report(total)
+
+    reporter = asyncio.create_task(report_periodically())
+    try:
+        yield count
+    finally:
+        reporter.cancel()
+        await asyncio.gather(reporter, return_exceptions=True)
+    await report(total)
 
 
 async def send_changes(

@@ -3,14 +3,19 @@
 import asyncio
 import hashlib
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Sequence
 from typing import Any
 
 import structlog
 
 from iarnet.data.volumes.lifecycle import IsRunOpen, VolumeHelpers
-from iarnet.data.volumes.mounts import MountedVolumes, index_target, require_equal_checksums, send_changes
+from iarnet.data.volumes.mounts import (
+    MountedVolumes,
+    index_target,
+    require_equal_checksums,
+    send_changes,
+    track_progress,
+)
 from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound, StaleEpoch
 from iarnet.models.app import AppEvent
 from iarnet.models.change_lock import change_workflow_id
@@ -27,7 +32,7 @@ from iarnet.models.move import (
 )
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import MIB
-from iarnet.models.volume_helper import HelperVolume, VolumeChecksum, VolumeHelper
+from iarnet.models.volume_helper import CopyResult, HelperVolume, VolumeChecksum, VolumeHelper
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.moves import MoveState, allow_target, plan_move, require_free_target
 from iarnet.providers.base import AdmissionControl, Providers
@@ -40,7 +45,6 @@ from iarnet.store.named_volumes import list_volume_users, require_unmounted
 _MAX_LIVE_PASSES = 3
 # A pass that sends less takes hardly longer than reading the data, so another one would not leave less to do.
 _SETTLED_BYTES = 2048 * MIB
-_PROGRESS_INTERVAL_S = 2.0
 _INTERRUPTED = DeploymentFailure(
     code="Cancelled",
     message="The move's workflow ended without recording a result.",
@@ -131,8 +135,7 @@ class VolumeMover:
         for source, target in pairs:
             await index_target(source, target)
             for _ in range(_MAX_LIVE_PASSES):
-                async with self._record_progress(move.id) as on_progress:
-                    result = await send_changes(source, target, on_progress)
+                result = await self._send(move.id, source, target)
                 await index_target(source, target)
                 if result.sent_bytes < _SETTLED_BYTES:
                     break
@@ -153,8 +156,7 @@ class VolumeMover:
         else:
             attach = self._helpers.attach
             pairs = [(attach(source), attach(target)) for source, target in self._describe_helpers(move)]
-        async with self._record_progress(move.id) as on_progress:
-            results = [await send_changes(source, target, on_progress) for source, target in pairs]
+        results = [await self._send(move.id, source, target) for source, target in pairs]
         if not all(result.is_stable for result in results):
             raise Conflict(
                 f"The volumes on {move.plan.source} changed although {', '.join(move.plan.components)} had stopped.",
@@ -370,28 +372,14 @@ class VolumeMover:
         await self._helpers.delete_volumes(move.app, move.spare_copy, move.keys - used)
         await self._update(move.id, spare_copy="")
 
-    @asynccontextmanager
-    async def _record_progress(self, id: str) -> AsyncIterator[Callable[[int], None]]:
-        """Yield a function that counts transferred bytes, which are stored periodically and at the end."""
-        total = (await self._store.moves.get(id)).copied_bytes
-
-        def count(size: int) -> None:
-            nonlocal total
-            total += size
-            fault_injection.crash_if_fault_armed("move.transferring")
-
-        async def store_periodically() -> None:
-            while True:
-                await asyncio.sleep(_PROGRESS_INTERVAL_S)
-                await self._update(id, copied_bytes=total)
-
-        task = asyncio.create_task(store_periodically())
-        try:
-            yield count
-        finally:
-            task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
-        await self._update(id, copied_bytes=total)
+    async def _send(self, id: str, source: MountedVolumes, target: MountedVolumes) -> CopyResult:
+        """Send what differs, and add its size to the move's progress."""
+        before = (await self._store.moves.get(id)).copied_bytes
+        async with track_progress(
+            lambda count: self._update(id, copied_bytes=before + count),
+            lambda: fault_injection.crash_if_fault_armed("move.transferring"),
+        ) as on_progress:
+            return await send_changes(source, target, on_progress)
 
     async def _update(self, id: str, **changes: Any) -> Move:
         return await self._store.moves.update(id, lambda move: move.model_copy(update=changes))
