@@ -31,7 +31,7 @@ from iarnet.store.columns import UtcDateTime
 from iarnet.store.database import format_database_url, translate_database_errors
 from iarnet.store.environment_links import renew_restored_previews
 from iarnet.store.schema_upgrade import read_schema_revision, upgrade_schema
-from iarnet.store.tables import apps, change_log, installation, metadata, volumes
+from iarnet.store.tables import apps, change_log, file_sets, installation, metadata, volumes
 
 _SKIPPED_TABLES = ("alembic_version", change_log.name)
 # A row may hold a chunk of a task's files.
@@ -60,6 +60,16 @@ def write_snapshot(connection: Connection, file: Path) -> None:
     with _connect(file) as snapshot:
         run_migrations(snapshot, revision)
         _replace_rows(_list_tables(snapshot), source=connection, target=snapshot)
+
+
+def list_task_archives(file: Path) -> list[str]:
+    """Return the names of the files in `tasks.directory` that a snapshot of any version refers to."""
+    with _connect(file) as snapshot:
+        schema = inspect(snapshot)
+        columns = schema.get_columns(file_sets.name) if schema.has_table(file_sets.name) else []
+        if not any(each["name"] == file_sets.c.archive.name for each in columns):
+            return []
+        return sorted({*snapshot.scalars(select(file_sets.c.archive))})
 
 
 def load_snapshot(connection: Connection, file: Path, *, taken_at: datetime, now: datetime) -> None:

@@ -44,7 +44,7 @@ def back_up_node(
         int | None, typer.Option(min=1, metavar="N", help="Delete all but the newest N backups of this node.")
     ] = None,
 ) -> None:
-    """Back up the local node's store and keys.
+    """Back up the local node's store, keys and task files.
 
     The node may be running. The data of applications is not included; see `iarnet backups`.
     """
@@ -64,6 +64,7 @@ def back_up_node(
         backup, expired = asyncio.run(_back_up(loaded, target, init=init, keep=keep))
     text = f"Backed up node {backup.node} as {backup.id} ({format_size(backup.size_bytes)})."
     text += f" Deleted {', '.join(each.id for each in expired)}." if expired else ""
+    _report_missing_files(session, backup)
     session.output.print_result({"backup": backup, "deleted": expired}, text)
 
 
@@ -89,7 +90,7 @@ def restore_node(
     key_file: _KeyFileOption,
     id: Annotated[str, typer.Option("--id", metavar="ID", help="The backup. Defaults to the newest.")] = "",
 ) -> None:
-    """Restore a node's store and keys into an empty data directory.
+    """Restore a node's backup into an empty data directory.
 
     The backed-up node must not run any more. Afterwards, start the node with `iarnet up`.
     """
@@ -111,11 +112,18 @@ def restore_node(
         text = f"Restored the keys of node {backup.node}. Its database has survived, and was left as it is."
     if (config := settings.data_dir / CONFIG_COPY).exists():
         output.print_note(f"The node's configuration file is now {config}. It is not loaded from there.")
+    _report_missing_files(session, backup)
     if backup.node != settings.node_name:
         output.print_note(f"Set node_name to {backup.node}, or the node becomes {settings.node_name}.", "yellow")
     output.print_result(
         {"backup": backup, "is_store_restored": is_store_restored}, f"{text} Start it with `iarnet up`."
     )
+
+
+def _report_missing_files(session: CliSession, backup: "NodeBackup") -> None:
+    if count := backup.missing_task_files:
+        note = f"warning: The backup lacks {count} of the uploads and outputs, which tasks.directory did not have."
+        session.output.print_note(note, "yellow")
 
 
 async def _back_up(

@@ -1,4 +1,4 @@
-"""The archive of a node: a tar file with a manifest, the node's keys and a snapshot of its store (decision 0194)."""
+"""The archive of a node: a tar file with a manifest, its keys, its store and the files of tasks (decision 0194)."""
 
 import os
 import tarfile
@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from functools import partial
 from pathlib import Path
-from shutil import copyfileobj
+from shutil import copyfile, copyfileobj
 from typing import IO
 
 from sqlalchemy import make_url
@@ -20,7 +20,7 @@ from iarnet.store.base import Clock
 from iarnet.store.database import Database, format_database_url
 from iarnet.store.factory import open_database, open_store
 from iarnet.store.secrets import SqlSecretRepository
-from iarnet.store.snapshots import find_owner, load_snapshot, write_snapshot
+from iarnet.store.snapshots import find_owner, list_task_archives, load_snapshot, write_snapshot
 
 CONFIG_COPY = "config.restored.yaml"
 """The node's configuration file in a restored data directory. It is not loaded, because it may name old paths."""
@@ -30,20 +30,26 @@ WORK_DIR_PREFIX = ".node-backup-"
 
 _MANIFEST, _STORE, _KEY = "manifest.json", "iarnet.db", "secrets.key"
 _NETWORK_FILES = ("network/node.key", "network/membership.json")
+_TASK_FILES = "task-files"
+_CHUNK_BYTES = 1 << 18
 
 
 class NodeManifest(Value):
-    """The origin of an archive. `owner` is the label of the node's containers and volumes."""
+    """The origin of an archive. `owner` is the label of the node's containers and volumes.
+
+    `missing_task_files` counts the uploads and outputs that the store lists and `tasks.directory` did not have.
+    """
 
     node: str
     owner: str
     version: str
     data_dir: Path
     created_at: Timestamp
+    missing_task_files: int = 0
 
 
 async def write_archive(settings: Settings, config_files: Sequence[Path], file: Path, clock: Clock) -> NodeManifest:
-    """Write the archive of a node, which may be running. Temporary files are put next to `file`.
+    """Prepare the archive of a node, which may be running, in `file` and next to it. `stream_archive` reads it.
 
     Raises:
         NotFound: The node has no store or no key.
@@ -67,6 +73,7 @@ async def write_archive(settings: Settings, config_files: Sequence[Path], file: 
         version=__version__,
         data_dir=settings.data_dir.absolute(),
         created_at=started_at,
+        missing_task_files=_link_task_files(settings, snapshot, file.with_name(_TASK_FILES)),
     )
     file.with_name(_MANIFEST).write_text(manifest.model_dump_json(indent=1))
     files = _locate_keys(settings) | ({CONFIG_COPY: config_files[0]} if config_files else {})
@@ -79,6 +86,17 @@ async def write_archive(settings: Settings, config_files: Sequence[Path], file: 
     return manifest
 
 
+def stream_archive(file: Path) -> Iterator[bytes]:
+    """Yield the archive that `write_archive` has prepared. The files of tasks join it here, so they need no copy."""
+    for path in sorted(file.with_name(_TASK_FILES).iterdir()):
+        member = tarfile.TarInfo(f"{_TASK_FILES}/{path.name}")
+        member.size, member.mode = path.stat().st_size, 0o600
+        yield member.tobuf()
+        yield from _read_chunks(path, member.size)
+        yield bytes(-member.size % tarfile.BLOCKSIZE)
+    yield from _read_chunks(file, file.stat().st_size)
+
+
 def read_manifest(file: Path) -> NodeManifest:
     """Return the manifest of an archive. Raises `BackupCorrupt`."""
     with _read_archive(file) as archive:
@@ -86,7 +104,7 @@ def read_manifest(file: Path) -> NodeManifest:
 
 
 async def restore_archive(settings: Settings, file: Path, clock: Clock) -> bool:
-    """Put an archive's keys and store where the settings say. Nothing is overwritten, and a failure leaves nothing.
+    """Put an archive's content where the settings say. Nothing is overwritten, and a failure leaves nothing.
 
     Returns:
         False if the database has survived with the node's store, which is newer than the archive's and is kept.
@@ -108,6 +126,7 @@ async def restore_archive(settings: Settings, file: Path, clock: Clock) -> bool:
             for name, path in (_locate_keys(settings) | {CONFIG_COPY: settings.data_dir / CONFIG_COPY}).items():
                 if name == _KEY or name in archive.getnames():
                     _create_private_file(path, _open_member(archive, name).read(), undo)
+            _restore_task_files(archive, settings.task_file_storage.directory, undo)
             with snapshot.open("xb") as target:
                 copyfileobj(_open_member(archive, _STORE), target)
         if owner is None:
@@ -117,6 +136,47 @@ async def restore_archive(settings: Settings, file: Path, clock: Clock) -> bool:
                 await database.write(partial(load_snapshot, file=snapshot, taken_at=manifest.created_at, now=clock()))
         undo.pop_all()
     return owner is None
+
+
+def _link_task_files(settings: Settings, snapshot: Path, directory: Path) -> int:
+    """Keep the files that a snapshot lists, which the node may delete at any time. Return how many are missing."""
+    directory.mkdir()
+    missing = 0
+    for name in list_task_archives(snapshot):
+        source = settings.task_file_storage.directory / name
+        try:
+            try:
+                os.link(source, directory / name)
+            except OSError:  # another file system, or one without hard links
+                copyfile(source, directory / name)
+        except FileNotFoundError:
+            missing += 1
+    return missing
+
+
+def _read_chunks(path: Path, size: int) -> Iterator[bytes]:
+    with path.open("rb") as content:
+        while size:
+            if not (chunk := content.read(min(size, _CHUNK_BYTES))):
+                raise Conflict(f"{path.name} changed during the backup.", where=path.name, hint="Back up again.")
+            size -= len(chunk)
+            yield chunk
+
+
+def _restore_task_files(archive: tarfile.TarFile, directory: Path, undo: ExitStack) -> None:
+    for member in archive.getnames():
+        parent, _, name = member.rpartition("/")
+        # No name is used twice, so a file that has survived has the same content.
+        if parent != _TASK_FILES or (path := directory / name).exists():
+            continue
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        incomplete = directory / f"{WORK_DIR_PREFIX}incomplete"
+        undo.callback(_remove_files, [incomplete, path])
+        with os.fdopen(os.open(incomplete, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as target:
+            copyfileobj(_open_member(archive, member), target)
+            target.flush()
+            os.fsync(target.fileno())
+        incomplete.rename(path)
 
 
 def _locate_keys(settings: Settings) -> dict[str, Path]:

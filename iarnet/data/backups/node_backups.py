@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from iarnet.data.backups.node_archive import NodeManifest
+from iarnet.data.backups.node_archive import NodeManifest, stream_archive
 from iarnet.data.backups.restic import ResticRepository
 from iarnet.errors import InvalidInput, NotFound, WrongBackupKey
 from iarnet.models.backup import StoredStream
@@ -18,7 +18,6 @@ from iarnet.models.base import Timestamp, Value
 _TAG = "iarnet-node"
 _FILE_NAME = "node.tar"
 _ID_LENGTH = 8
-_CHUNK_BYTES = 1 << 18
 
 
 class NodeBackup(Value):
@@ -31,6 +30,7 @@ class NodeBackup(Value):
     created_at: Timestamp
     size_bytes: int
     sha256: str
+    missing_task_files: int = 0
 
     @property
     def stream(self) -> StoredStream:
@@ -62,11 +62,8 @@ async def find_repository(given: ResticRepository) -> ResticRepository:
 async def upload_backup(repository: ResticRepository, file: Path, manifest: NodeManifest) -> NodeBackup:
     """Store an archive, and read it back. Raises as `ResticRepository.write` and `ResticRepository.read`."""
     # The checksum is stored with the snapshot, so that one from an interrupted upload fails to verify.
-    with file.open("rb") as content:
-        digest = await asyncio.to_thread(hashlib.file_digest, content, "sha256")
-        fields = {"sha256": digest.hexdigest(), "size_bytes": content.tell()}
-    fields |= manifest.model_dump(mode="json", exclude={"data_dir"})
-    stored = await repository.write(_FILE_NAME, _read_file(file), [_TAG, *(f"{k}={v}" for k, v in fields.items())])
+    fields = await asyncio.to_thread(_measure_archive, file) | manifest.model_dump(mode="json", exclude={"data_dir"})
+    stored = await repository.write(_FILE_NAME, _read_archive(file), [_TAG, *(f"{k}={v}" for k, v in fields.items())])
     backup = NodeBackup.model_validate({"id": stored.snapshot[:_ID_LENGTH], **fields})
     await repository.check(backup.stream)
     return backup
@@ -116,7 +113,15 @@ def select_backup(backups: Sequence[NodeBackup], id: str) -> NodeBackup:
     return found[0]
 
 
-async def _read_file(file: Path) -> AsyncIterator[bytes]:
-    with file.open("rb") as content:
-        while chunk := content.read(_CHUNK_BYTES):
-            yield chunk
+def _measure_archive(file: Path) -> dict[str, object]:
+    digest, size = hashlib.sha256(), 0
+    for chunk in stream_archive(file):
+        digest.update(chunk)
+        size += len(chunk)
+    return {"sha256": digest.hexdigest(), "size_bytes": size}
+
+
+async def _read_archive(file: Path) -> AsyncIterator[bytes]:
+    chunks = stream_archive(file)
+    while (chunk := await asyncio.to_thread(next, chunks, None)) is not None:
+        yield chunk

@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import structlog
+
 from iarnet.config.settings import Settings
 from iarnet.data.backups.node_archive import WORK_DIR_PREFIX, write_archive
 from iarnet.data.backups.node_backups import NodeBackup, list_backups, locate_node_repository, upload_backup
@@ -16,6 +18,8 @@ from iarnet.errors import BackupCorrupt, InvalidInput
 from iarnet.models.backup_target import BackupTarget, NodeSchedule
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock
+
+log = structlog.get_logger()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,6 +55,8 @@ class NodeBackupWriter:
                 )
                 backup = await upload_backup(repository, file, manifest)
             await _apply_retention(repository, backup, schedule)
+        if backup.missing_task_files:
+            log.warning("the node's backup lacks files of tasks", backup=backup.id, count=backup.missing_task_files)
         return backup.id
 
     def _require_outside(self, target: BackupTarget) -> None:

@@ -1,9 +1,12 @@
 """The commands that back up and restore a node, with the real restic and without a running node."""
 
 import asyncio
+import hashlib
 import json
+import os
+import tracemalloc
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from shutil import copytree
@@ -12,6 +15,7 @@ import pytest
 from typer.testing import CliRunner, Result
 
 from iarnet.models.move import Move, MovePlan
+from iarnet.models.task_files import FileSet
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.factory import open_store
 from tests.contract.store.builders import GIT
@@ -101,6 +105,44 @@ def test_restore_overwrites_nothing_and_leaves_nothing_after_a_failure(machine: 
     assert machine.call(new, "restore").exit_code == 0
     asyncio.run(require_restored(new))
     assert (machine.root / "old" / "secrets.key").read_bytes() == key == (new / "secrets.key").read_bytes()
+
+
+def test_files_of_tasks_are_restored_and_missing_ones_reported(machine: Machine, tmp_path: Path) -> None:
+    old, size = tmp_path / "old", 40_000_001
+    names = ("outputs.abc.1.1", f"upload.{'a' * 32}", f"upload.{'b' * 32}")
+
+    async def create_indexes() -> None:
+        await create_node(old)
+        store = await open_store(f"sqlite:///{old}/iarnet.db", now)
+        for name in names:
+            await store.task_files.put_upload(FileSet(id=name, archive=name, files=()), now() + timedelta(hours=1))
+        await store.aclose()
+
+    def hash_files(directory: Path) -> dict[str, bytes]:
+        return {each.name: hashlib.sha256(each.read_bytes()).digest() for each in directory.iterdir()}
+
+    asyncio.run(create_indexes())
+    (files := old / "task-files").mkdir()
+    (files / names[0]).write_bytes(os.urandom(size))
+    (files / names[1]).write_bytes(b"input")
+    expected = hash_files(files)
+    (files / "outputs.abc.2.2").write_bytes(b"a partial transfer")
+    call = partial(machine.call, repository=tmp_path / "repository")
+    tracemalloc.start()
+    try:
+        results = [call(old, "create", "--init"), call(tmp_path / "new", "restore")]
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert [json.loads(each.stdout)["backup"]["missing_task_files"] for each in results] == [1, 1]
+    assert (hash_files(tmp_path / "new" / "task-files"), peak < size) == (expected, True), peak
+
+    elsewhere = {"IARNET_TASKS__DIRECTORY": str(tmp_path / "disk")}
+    unusable = f"sqlite:///{machine.root}/key/iarnet.db"
+    assert call(tmp_path / "other", "restore", IARNET_DATABASE_URL=unusable, **elsewhere).exit_code
+    assert not hash_files(tmp_path / "disk")
+    assert call(tmp_path / "other", "restore", **elsewhere).exit_code == 0
+    assert hash_files(tmp_path / "disk") == expected
 
 
 def test_backup_needs_the_right_key_and_another_place(machine: Machine, tmp_path: Path) -> None:
