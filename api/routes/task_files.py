@@ -26,6 +26,10 @@ from iarnet.tasks.files import Download
 
 router = APIRouter(prefix="/api/v1", tags=["tasks"])
 
+_AttemptQuery = Annotated[
+    int | None, Query(ge=1, description="The attempt whose outputs are meant. By default, the last that has any.")
+]
+
 BODY_LIMITS = {"/api/v1/task-uploads": sys.maxsize}
 """The route checks the free disk space while it reads the body."""
 
@@ -98,9 +102,9 @@ async def upload_task_input(
     responses=error_responses(NotFound, Conflict),
     dependencies=[require("task.read", "task")],
 )
-async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
-    """Return the files that the last attempt of a finished task left in its output directory."""
-    return TaskFileList(files=await tasks.files.list_outputs(await tasks.store.tasks.get(task_id)))
+async def list_task_files(task_id: TaskId, tasks: TasksDep, attempt: _AttemptQuery = None) -> TaskFileList:
+    """Return the files that an attempt of a finished task left in its output directory."""
+    return TaskFileList(files=await tasks.files.list_outputs(await tasks.store.tasks.get(task_id), attempt))
 
 
 @router.post(
@@ -111,12 +115,14 @@ async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
     responses=error_responses(NotFound, Conflict, ProviderUnavailable),
     dependencies=[require("task.manage", "task")],
 )
-async def collect_task_files(task_id: TaskId, tasks: TasksDep, principal: PrincipalDep) -> Task:
-    """Repeat a collection that has failed. It has ended once `outputs.is_collecting` of the last attempt is false.
+async def collect_task_files(
+    task_id: TaskId, tasks: TasksDep, principal: PrincipalDep, attempt: _AttemptQuery = None
+) -> Task:
+    """Collect outputs that are still on a provider, until the attempt's `outputs.is_collecting` is false.
 
     A task whose instance does not hold its outputs is returned unchanged.
     """
-    return await tasks.collect_outputs(task_id, principal.name)
+    return await tasks.collect_outputs(task_id, principal.name, attempt)
 
 
 @router.get(
@@ -135,11 +141,12 @@ async def download_task_files(
     task_id: TaskId,
     tasks: TasksDep,
     path: Annotated[str, Query(max_length=MAX_PATH_BYTES, description="Only this file, and no archive.")] = "",
+    attempt: _AttemptQuery = None,
     range: Annotated[str, Header(description="One range of bytes, such as `bytes=1024-`.")] = "",
     if_range: Annotated[str, Header(description="Ignore `Range` unless this is the `ETag`.")] = "",
 ) -> StreamingResponse:
     """Return all outputs as a tar archive, or one file. Either is an attachment, whatever its content."""
-    download = await tasks.files.open_outputs(await tasks.store.tasks.get(task_id), path)
+    download = await tasks.files.open_outputs(await tasks.store.tasks.get(task_id), path, attempt)
     name, tag = quote(posixpath.basename(path) or f"{task_id}-outputs.tar", safe=""), f'"{download.version}"'
     headers = DOWNLOAD_HEADERS | {"Content-Disposition": f"attachment; filename*=UTF-8''{name}"}
     requested = _parse_range(range, download.size_bytes) if if_range in ("", tag) else None

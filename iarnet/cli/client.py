@@ -72,10 +72,12 @@ class ApiClient(Routes):
         with self._stream("GET", path, query, _READ_TIMEOUT_S) as response:
             file.writelines(response.iter_bytes())
 
-    def download_range(self, start: int, end: int, *path: str) -> Iterator[bytes]:
+    def download_range(self, start: int, end: int, *path: str, **query: object) -> Iterator[bytes]:
         """Yield the bytes of a resource from `start` until before `end`, as they arrive."""
         headers = {"Range": f"bytes={start}-{end - 1}", "Accept-Encoding": "identity"}
-        with self._open("GET", _api_path(path), _READ_TIMEOUT_S, headers=headers) as response:
+        with self._open(
+            "GET", _api_path(path), _READ_TIMEOUT_S, headers=headers, params=_drop_none(query)
+        ) as response:
             if not response.headers.get("content-range", "").startswith(f"bytes {start}-{end - 1}/"):
                 hint = "Let the proxy in front of the node pass the header Range."
                 raise InvalidInput("The server has ignored the requested range.", where=self.address, hint=hint)

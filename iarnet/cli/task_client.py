@@ -71,30 +71,30 @@ class TaskClient:
             if found["finished_at"]:
                 return Task.model_validate(found, extra="ignore")
 
-    def collect_outputs(self, task_id: str) -> Iterator[Task]:
+    def collect_outputs(self, task_id: str, attempt: int) -> Iterator[Task]:
         """Have a finished task's outputs collected again, and yield the task until that has ended."""
         hint = f"Run `iarnet tasks download {task_id}` later."
-        found = self._repeat(lambda client: client.post("tasks", task_id, "collect"), hint)
+        found = self._repeat(lambda client: client.post("tasks", task_id, "collect", attempt=attempt), hint)
         while True:
             yield (task := Task.model_validate(found, extra="ignore"))
-            if not ((outputs := task.attempts[-1].outputs) and outputs.is_collecting):
+            if not any(each.outputs and each.outputs.is_collecting for each in task.attempts):
                 return
             time.sleep(_RETRY_DELAY_S)
             found = self._repeat(lambda client: client.get("tasks", task_id), hint)
 
-    def list_outputs(self, task_id: str) -> list[TaskFile]:
+    def list_outputs(self, task_id: str, attempt: int | None) -> list[TaskFile]:
         """Return a task's output files, with their offsets for `read_outputs`."""
         hint = f"Run `iarnet tasks download {task_id}` later."
-        found = self._repeat(lambda client: client.get("tasks", task_id, "files"), hint)
+        found = self._repeat(lambda client: client.get("tasks", task_id, "files", attempt=attempt), hint)
         return [TaskFile.model_validate(file, extra="ignore") for file in found["files"]]
 
-    def read_outputs(self, task_id: str, start: int, end: int) -> Generator[bytes, None, None]:
+    def read_outputs(self, task_id: str, attempt: int | None, start: int, end: int) -> Generator[bytes, None, None]:
         """Yield a range of the archive of a task's outputs. After an interruption, only the rest is requested."""
         while start < end:
             try:
                 if self._failing_since is not None:
                     self._client = self._session.reconnect()
-                for chunk in self._client.download_range(start, end, "tasks", task_id, "download"):
+                for chunk in self._client.download_range(start, end, "tasks", task_id, "download", attempt=attempt):
                     self._failing_since, start = None, start + len(chunk)
                     yield chunk
                 if start < end:

@@ -46,18 +46,24 @@ def save_outputs(session: CliSession, tasks: Sequence[Task], directory: Path, *,
     for task in tasks:
         if task.attempts and (outputs := task.attempts[-1].outputs) and not outputs.error:
             target = directory / (task.spec.name or task.id) if by_name else directory
-            download_outputs(session, task, target / str(task.index) if task.spec.count > 1 else target)
+            target = target / str(task.index) if task.spec.count > 1 else target
+            download_outputs(session, task, target, attempt=task.attempts[-1].number)
 
 
-def download_outputs(session: CliSession, task: Task, directory: Path, path: str = "") -> list[TaskFile]:
+def download_outputs(
+    session: CliSession, task: Task, directory: Path, path: str = "", attempt: int | None = None
+) -> list[TaskFile]:
     """Download a task's outputs, or the file at `path` among them, into a directory, and return the files.
 
-    Outputs that are still in the task's instance are collected first.
+    Outputs that are still in the task's instance are collected first. `attempt` is as for
+    `Task.find_output_attempt`.
     """
     client = TaskClient(session)
-    if task.is_finished and task.attempts and task.attempts[-1].holds_outputs:
-        task = _collect_again(session, client, task)
-    entries = client.list_outputs(task.id)
+    if source := task.find_output_attempt(attempt):
+        attempt = source.number
+        if task.is_finished and source.holds_outputs:
+            task = _collect_again(session, client, task, attempt)
+    entries = client.list_outputs(task.id, attempt)
     if path:
         if not (found := next((each for each in entries if (each.path, each.type) == (path, "file")), None)):
             hint = f"Run `iarnet tasks files {task.id}`."
@@ -65,21 +71,25 @@ def download_outputs(session: CliSession, task: Task, directory: Path, path: str
         entries = [found.model_copy(update={"path": path.rpartition("/")[2]})]
     with translate_os_errors("write", directory):
         try:
-            _fetch_missing(session, client, task, find_missing_files(entries, directory))
+            _fetch_missing(session, client, task, attempt, find_missing_files(entries, directory))
         except Conflict:  # a part that an earlier command has left was damaged, and is now discarded
-            _fetch_missing(session, client, task, find_missing_files(entries, directory))
+            _fetch_missing(session, client, task, attempt, find_missing_files(entries, directory))
     files = [file for file in entries if file.type == "file"]
     if not session.output.json:
         size = format_size(sum(file.size_bytes for file in files))
         session.output.print_note(f"Saved {len(files)} file{'s' * (len(files) != 1)} ({size}B) to {directory}.")
+    if (source := task.find_output_attempt(attempt)) and source.was_given_up:
+        ending = "" if source.exit_code is None else f" Its program exited with {source.exit_code}."
+        note = f"The files are from attempt {attempt}, which was given up, and may be incomplete.{ending}"
+        session.output.print_note(note, style="yellow")
     if not path:
-        report_skipped_outputs(session, task)
+        report_skipped_outputs(session, task, attempt)
     return files
 
 
-def report_skipped_outputs(session: CliSession, task: Task) -> None:
+def report_skipped_outputs(session: CliSession, task: Task, attempt: int | None = None) -> None:
     """Print a warning if entries of the task's output directory were not kept."""
-    if task.attempts and (outputs := task.attempts[-1].outputs) and outputs.skipped:
+    if (source := task.find_output_attempt(attempt)) and (outputs := source.outputs) and outputs.skipped:
         more = outputs.skipped_count - len(outputs.skipped)
         names = ", ".join(outputs.skipped) + (f" and {more} more" if more else "")
         session.output.print_note(f"Not kept, as links, special files or unusable names: {names}.", style="yellow")
@@ -112,19 +122,21 @@ def _lacks_permission(target: Path, file: TaskFile) -> bool:
     return file.is_executable and not os.access(target, os.X_OK)
 
 
-def _collect_again(session: CliSession, client: TaskClient, task: Task) -> Task:
+def _collect_again(session: CliSession, client: TaskClient, task: Task, attempt: int) -> Task:
     with closing(StatusLine(session.output)) as status:
-        for each in client.collect_outputs(task.id):
+        for each in client.collect_outputs(task.id, attempt):
             if (task := each).message and not session.output.json:
                 status.show(task.message)
     return task
 
 
-def _fetch_missing(session: CliSession, client: TaskClient, task: Task, missing: Sequence[MissingFile]) -> None:
+def _fetch_missing(
+    session: CliSession, client: TaskClient, task: Task, attempt: int | None, missing: Sequence[MissingFile]
+) -> None:
     total, done = sum(each.partial.size_bytes for each in missing), sum(each.partial.position for each in missing)
     with show_progress(session.output, "Downloading", total, done) as advance:
         for group in _group_neighbors(missing):
-            with closing(client.read_outputs(task.id, group[0].start, group[-1].end)) as chunks:
+            with closing(client.read_outputs(task.id, attempt, group[0].start, group[-1].end)) as chunks:
                 _write_files(group, chunks, advance)
 
 

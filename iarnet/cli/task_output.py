@@ -127,5 +127,5 @@ def print_failures(output: ConsoleOutput, tasks: Sequence[Task]) -> None:
 def _list_errors(task: Task) -> list[TaskError]:
     if task.state == "succeeded":
         return []
-    outputs = task.attempts[-1].outputs if task.attempts else None
-    return [error for error in dict.fromkeys((task.error, outputs.error if outputs else None)) if error]
+    errors = (task.error, *(each.outputs.error for each in reversed(task.attempts) if each.outputs))
+    return [error for error in dict.fromkeys(errors) if error]

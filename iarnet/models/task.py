@@ -276,8 +276,8 @@ class TaskOutputs(Value):
 
     Attributes:
         skipped: The first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
-        is_retained: The collection has failed, and the files remain in the instance, so it can be repeated.
-        is_collecting: It is being repeated.
+        is_retained: The files remain in the instance, so they can be collected later.
+        is_collecting: That is being done.
     """
 
     file_count: int = 0
@@ -301,6 +301,7 @@ class TaskAttempt(Value):
     `gang_addresses` has the IPv4 addresses between which a gang of containers sends its traffic.
     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
     `volume_copies` has the key of the cached copy that it mounts in place of a named volume, by name.
+    `was_given_up` is set if it has outputs, and its provider became unreachable before its exit was seen.
     """
 
     number: int
@@ -317,6 +318,7 @@ class TaskAttempt(Value):
     error: TaskError | None = None
     outputs: TaskOutputs | None = None
     is_retained: bool = False
+    was_given_up: bool = False
     ports: tuple[PortBinding, ...] = ()
     devices: tuple[DeviceGrant, ...] = ()
     preemption: Preemption | None = None
@@ -334,8 +336,13 @@ class TaskAttempt(Value):
 
     @property
     def holds_outputs(self) -> bool:
-        """Whether its instance has outputs that could not be collected. No attempt follows it."""
+        """Whether its instance has outputs that could not be collected."""
         return self.outputs is not None and self.outputs.is_retained
+
+    @property
+    def holds_final_outputs(self) -> bool:
+        """Whether it holds the outputs of a program that was seen to end. No attempt follows it."""
+        return self.holds_outputs and not self.was_given_up
 
     @property
     def lacks_only_outputs(self) -> bool:
@@ -457,10 +464,27 @@ class Task(Value):
         """The number of the attempt that an assignment would begin."""
         return self.attempts[-1].number + 1 if self.attempts else 1
 
-    def update_attempt(self, **changes: object) -> "Task":
-        """Return the task with fields of its last attempt replaced."""
-        *earlier, last = self.attempts
-        return self.model_copy(update={"attempts": (*earlier, last.model_copy(update=changes))})
+    def find_attempt(self, number: int) -> TaskAttempt | None:
+        """Return the attempt with a number, or None."""
+        return next((each for each in self.attempts if each.number == number), None)
+
+    def find_output_attempt(self, number: int | None = None) -> TaskAttempt | None:
+        """Return the attempt with a number, or else the one whose outputs count as the task's; None without outputs.
+
+        That is the last attempt. If it has neither succeeded nor left a file, an earlier one may take its place.
+        """
+        found = [each for each in reversed(self.attempts) if each.outputs and number in (None, each.number)]
+        for each in found:
+            if each.outcome == "succeeded" or each.holds_outputs or (each.outputs and each.outputs.file_count):
+                return each
+        return next(iter(found), None)
+
+    def update_attempt(self, number: int | None = None, /, **changes: object) -> "Task":
+        """Return the task with fields of an attempt replaced, by default of the last one."""
+        index = -1 if number is None else [each.number for each in self.attempts].index(number)
+        attempts = [*self.attempts]
+        attempts[index] = attempts[index].model_copy(update=changes)
+        return self.model_copy(update={"attempts": tuple(attempts)})
 
 
 class TaskLogLine(Value):

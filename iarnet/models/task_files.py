@@ -127,6 +127,6 @@ def build_upload_id(project: str, files: Iterable[TaskFile]) -> str:
     return hashlib.sha256(f"{project}\n{listing}".encode()).hexdigest()
 
 
-def build_outputs_id(task_id: str) -> str:
-    """Return the ID of the file set that holds a task's outputs."""
-    return f"outputs.{task_id}"
+def build_outputs_id(task_id: str, given_up_attempt: int | None = None) -> str:
+    """Return the ID of the file set that holds a task's outputs, or those of an attempt that was given up."""
+    return f"outputs.{task_id}" + (f".{given_up_attempt}" if given_up_attempt else "")

@@ -92,7 +92,7 @@ async def require_unneeded(store: Store, resource: ManagedResource) -> None:
     users = [task for task in await store.tasks.list_tasks() if find_mount(task, resource.name)]
     if ids := [task.id for task in users if not task.is_finished]:
         raise build_mounted_error(resource.name, ids)
-    if ids := [task.id for task in users if task.attempts and task.attempts[-1].is_retained]:
+    if ids := [task.id for task in users if any(each.is_retained for each in task.attempts)]:
         message = f"Volume {resource.name} is mounted by the retained container of {ids[0]}."
         raise Conflict(message, where=resource.name, hint=f"Run `iarnet tasks rm {ids[0]}` first.")
 

@@ -54,7 +54,11 @@ class SqlTaskFileRepository:
 
         def work(connection: Connection) -> None:
             task: Task | None = select_rows(connection, _TASKS, id=task_id).scalar()
-            if not task or task.state in WAITING_STATES or task.next_attempt_number != attempt + 1:
+            if task and task.is_finished and file_set.id == build_outputs_id(task_id, attempt):
+                reference = {"task_id": task_id, "file_set_id": file_set.id}
+                delete_rows(connection, file_set_references, **reference)
+                connection.execute(file_set_references.insert(), reference)
+            elif not task or task.state in WAITING_STATES or task.next_attempt_number != attempt + 1:
                 message = f"Attempt {attempt} of task {task_id} has been superseded, so its outputs are not stored."
                 raise Conflict(message, where=task_id, hint=f"See `iarnet tasks show {task_id}`.")
             _replace(connection, file_set, _EXPIRED)

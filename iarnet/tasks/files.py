@@ -13,7 +13,7 @@ from typing import IO, NamedTuple
 
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.task import Task
+from iarnet.models.task import Task, TaskAttempt
 from iarnet.models.task_files import (
     MAX_PATH_BYTES,
     FileSet,
@@ -117,19 +117,21 @@ class TaskFileService:
         with await asyncio.to_thread(file_archive.open_archive, files, mtime) as archive:
             yield archive
 
-    async def list_outputs(self, task: Task) -> list[TaskFile]:
+    async def list_outputs(self, task: Task, attempt: int | None = None) -> list[TaskFile]:
         """Return a task's outputs with their offsets in the archive of `open_outputs`.
+
+        `attempt` is as for `Task.find_output_attempt`.
 
         Raises:
             Conflict: The task has not finished.
             NotFound: It has no outputs, or the directory lacks their content.
         """
-        outputs = await self._get_outputs(task)
+        outputs = await self._get_outputs(task, attempt)
         return await asyncio.to_thread(file_archive.locate_files, outputs.files, _get_mtime(task))
 
-    async def open_outputs(self, task: Task, path: str = "") -> Download:
+    async def open_outputs(self, task: Task, path: str = "", attempt: int | None = None) -> Download:
         """Return one of a task's output files, or without `path`, an archive of all. Raises as `list_outputs`."""
-        outputs = await self._get_outputs(task)
+        outputs = await self._get_outputs(task, attempt)
         source = self.policy.files.directory / outputs.archive
         if not path:
             files = [(file, source) for file in outputs.files]
@@ -143,7 +145,12 @@ class TaskFileService:
 
     async def delete_unused(self, removed: Iterable[Task] = ()) -> None:
         """Delete the files that nothing refers to, and what was received of the outputs of removed tasks."""
-        partial = [build_archive_name(task) for task in removed if task.attempts and _has_failed_collection(task)]
+        partial = [
+            build_archive_name(task, each)
+            for task in removed
+            for each in task.attempts
+            if each.outputs and each.outputs.error
+        ]
         if names := [*await self.store.task_files.delete_unused(self.clock()), *partial]:
             await asyncio.to_thread(self._delete, names)
 
@@ -153,26 +160,30 @@ class TaskFileService:
             return
         orphans = []
         for name in old.keys() - await self.store.task_files.list_archives():
-            with suppress(NotFound):  # a collection may be resumed for as long as its attempt is the last
+            with suppress(
+                NotFound
+            ):  # a collection may be resumed for as long as its attempt is the last or holds outputs
                 task = await self.store.tasks.get(old[name]) if old[name] else None
-                if task and task.attempts and build_archive_name(task) == name:
+                if task and name in _list_resumable_archives(task):
                     continue
             orphans.append(name)
         await asyncio.to_thread(self._delete, orphans)
 
-    async def _get_outputs(self, task: Task) -> FileSet:
+    async def _get_outputs(self, task: Task, number: int | None) -> FileSet:
         if not task.spec.outputs:
             hint = "Submit it with `outputs: true`, or with `iarnet run --output DIR`."
             raise NotFound(f"Task {task.id} keeps no outputs.", where=task.id, hint=hint)
         if not task.is_finished:
             raise Conflict(f"Task {task.id} is {task.state}.", where=task.id, hint="Wait until it has finished.")
-        outputs = task.attempts[-1].outputs if task.attempts else None
-        if outputs is None:
+        if not ((attempt := task.find_output_attempt(number)) and (outputs := attempt.outputs)):
+            if number:
+                hint = f"See `iarnet tasks show {task.id}`."
+                raise NotFound(f"Task {task.id} has no outputs of attempt {number}.", where="attempt", hint=hint)
             message = f"Task {task.id} has no outputs, because no program ran to its end."
             raise NotFound(message, where=task.id, hint=f"See `iarnet tasks logs {task.id}`.")
         if outputs.error:
             raise NotFound(outputs.error.message, where=task.id, hint=outputs.error.hint)
-        return await self._get_file_set(build_outputs_id(task.id), task.project)
+        return await self._get_file_set(build_file_set_id(task, attempt), task.project)
 
     async def _get_file_set(self, id: str, project: str) -> FileSet:
         file_set = await self.store.task_files.get(id, project)
@@ -180,8 +191,8 @@ class TaskFileService:
             raise NotFound(
                 f"The content of the files {id} is missing or incomplete on node {self.policy.node}.",
                 where=str(self.policy.files.directory / file_set.archive),
-                hint="All processes that share a database must share tasks.directory, and a node's backup does not "
-                "include it. Restore the file, or create the files again.",
+                hint="All processes that share a database must share tasks.directory. Restore the file, or "
+                "create the files again.",
             )
         return file_set
 
@@ -223,15 +234,21 @@ class TaskFileService:
                 (self.policy.files.directory / name).unlink()
 
 
-def build_archive_name(task: Task) -> str:
-    """Return the name of the file that receives the outputs of a task's last attempt, and of no other attempt."""
-    attempt = task.attempts[-1]
+def build_archive_name(task: Task, attempt: TaskAttempt) -> str:
+    """Return the name of the file that receives the outputs of an attempt, and of no other."""
     # The time distinguishes a removed task that had the same ID, whose outputs may still be an input.
     return f"outputs.{task.id}.{attempt.number}.{attempt.assigned_at:%Y%m%d%H%M%S%f}"
 
 
-def _has_failed_collection(task: Task) -> bool:
-    return bool((outputs := task.attempts[-1].outputs) and outputs.error)
+def build_file_set_id(task: Task, attempt: TaskAttempt) -> str:
+    """Return the ID under which the outputs of an attempt are stored."""
+    return build_outputs_id(task.id, attempt.number if attempt.was_given_up else None)
+
+
+def _list_resumable_archives(task: Task) -> list[str]:
+    return [
+        build_archive_name(task, each) for each in task.attempts if each.holds_outputs or each is task.attempts[-1]
+    ]
 
 
 def _get_mtime(task: Task) -> int:

@@ -12,12 +12,13 @@ from iarnet.errors import Conflict, IarnetError, NotFound
 from iarnet.models.own_volume import OwnVolumeLocation, parse_own_volume_key
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedObject
-from iarnet.models.task import Task
+from iarnet.models.task import Task, TaskAttempt
 from iarnet.models.task_volumes import is_copy_key
 from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
-from iarnet.providers.base import Provider, Providers
+from iarnet.providers.base import LingeringTasks, Provider, Providers
+from iarnet.scheduling.queue.task_lifecycle import discard_held_outputs
 from iarnet.store.base import Store
 from iarnet.tasks.own_volume import list_kept_volumes
 
@@ -50,11 +51,32 @@ class TaskJanitor:
         self._schedule(provider_id)
 
     def schedule_volume_cleanup(self, task: Task) -> None:
-        """Clean up, in a few seconds, every provider on which a task has had a volume."""
-        if task.own_volume:
-            holders = {each.provider_id for each in task.own_volume.locations}
-            for provider_id in holders | {each.provider_id for each in task.attempts}:
-                self._schedule(provider_id)
+        """Clean up, in a few seconds, every provider on which a task has had a volume or has left outputs."""
+        holders = {each.provider_id for each in task.attempts if task.own_volume or each.was_given_up}
+        holders |= {each.provider_id for each in task.own_volume.locations} if task.own_volume else set()
+        for provider_id in holders:
+            self._schedule(provider_id)
+
+    async def stop_given_up(self, task: Task, attempt: TaskAttempt, provider: Provider) -> None:
+        """Stop the instance of an attempt whose exit was not seen, and remove it unless it holds outputs.
+
+        Raises:
+            ProviderError: The instance may still run.
+        """
+        number, name = attempt.number, attempt.instance
+        if isinstance(provider, LingeringTasks) and not task.is_finished:
+            # There, a stopped instance keeps its devices and its volume from the next attempt.
+            task = await self._store.tasks.update(
+                task.id, lambda current: current if current.is_finished else discard_held_outputs(current, number)
+            )
+        if not ((current := task.find_attempt(number)) and current.is_retained):
+            await provider.remove(name, TASK_EPOCH)
+        elif current.exit_code is None:
+            with suppress(NotFound):  # the instance or the task has been removed
+                await provider.stop(name)
+                if (found := await provider.inspect(name)) and found.state == "exited":
+                    code = found.exit_code
+                    await self._store.tasks.update(task.id, lambda each: each.update_attempt(number, exit_code=code))
 
     async def clean_up(self, provider: Provider) -> None:
         """Remove the objects that no task needs. Raises `ProviderError`."""
@@ -71,6 +93,9 @@ class TaskJanitor:
                 continue
             if not parse_own_volume_key(each.name) and (task := await self._find_user(each, provider.info.id)):
                 busy.add(task.project)
+                for attempt in task.attempts:
+                    if attempt.was_given_up and attempt.instance == each.name:
+                        await self.stop_given_up(task, attempt, provider)
             else:
                 with suppress(Conflict):  # a volume of an instance that is being removed
                     await provider.remove_managed_object(each, TASK_EPOCH)
@@ -131,12 +156,14 @@ class TaskJanitor:
             task = await self._store.tasks.get(id)
         except NotFound:
             return None
-        last = task.attempts[-1] if task.attempts else None
-        if not last or last.provider_id != provider_id or (is_instance and last.instance != resource.name):
-            return None
-        if (image_volume := parse_image_volume_key(resource.name)) and image_volume[1] != last.number:
-            return None  # or each restart of a claim would leave one until the claim ends
-        return task if task.active_attempt or last.is_retained else None
+        users = [each for each in task.attempts if each.is_retained or each == task.active_attempt]
+        users = [each for each in users if each.provider_id == provider_id]
+        if is_instance:
+            users = [each for each in users if each.instance == resource.name]
+        elif image_volume := parse_image_volume_key(resource.name):
+            # Otherwise each restart of a claim would leave one until the claim ends.
+            users = [each for each in users if each.number == image_volume[1]]
+        return task if users else None
 
 
 async def _remove_idle_networks(

@@ -18,8 +18,8 @@ from iarnet.errors import (
     StoreUnavailable,
 )
 from iarnet.models.resources import MIB
-from iarnet.models.task import Task, TaskError, TaskOutputs
-from iarnet.models.task_files import FileSet, build_outputs_id
+from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutputs
+from iarnet.models.task_files import FileSet
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.providers.base import LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import require_task_files
@@ -30,7 +30,7 @@ from iarnet.scheduling.queue import output_lifecycle
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from iarnet.tasks.base import TaskPolicy
-from iarnet.tasks.files import build_archive_name
+from iarnet.tasks.files import build_archive_name, build_file_set_id
 from iarnet.tasks.janitor import TaskJanitor
 
 _LISTED_SKIPPED = 20
@@ -53,37 +53,38 @@ class OutputCollector:
     janitor: TaskJanitor
     policy: TaskPolicy
 
-    async def collect(self, task: Task, provider: Provider) -> Task:
-        """Store the outputs of the task's last attempt, and record the result unless another attempt has begun.
+    async def collect(self, task: Task, attempt: TaskAttempt, provider: Provider) -> Task:
+        """Store the outputs of an attempt, and record the result if it is still due.
 
         Raises:
             IarnetError: The provider or the store is unavailable. A repetition resumes the transfer.
         """
-        attempt = task.attempts[-1]
         async with AsyncExitStack() as stack:
             try:
-                incoming = await stack.enter_async_context(open_incoming(self.policy.files, build_archive_name(task)))
+                name = build_archive_name(task, attempt)
+                incoming = await stack.enter_async_context(open_incoming(self.policy.files, name))
                 # Another process may have held the file, and finished.
                 if not output_lifecycle.is_collection_due(current := await self.store.tasks.get(task.id), attempt):
                     return current
-                outputs = await self._store_outputs(task, provider, incoming)
+                if attempt.was_given_up:
+                    await self.janitor.stop_given_up(task, attempt, provider)
+                outputs = await self._store_outputs(task, attempt, provider, incoming)
             except (ProviderUnavailable, StoreUnavailable):
                 raise
             except IarnetError as error:
                 if provider.info.node_id and isinstance(error, Forbidden):  # until the owner allows remote access
                     raise
-                return await self.record_failure(task, error)
+                return await self.record_failure(task, attempt, error)
             fault_injection.crash_if_fault_armed("task.collected")
-            return await self._record(task, outputs)
+            return await self._record(task, attempt, outputs)
 
-    async def record_failure(self, task: Task, error: IarnetError) -> Task:
-        """Record that the outputs of the task's last attempt could not be collected, and return the task."""
+    async def record_failure(self, task: Task, attempt: TaskAttempt, error: IarnetError) -> Task:
+        """Record that the outputs of an attempt could not be collected, and return the task."""
         cause, redact = TaskError.from_error(error), self.secrets.get_redactor(task.project)
         cause = cause.model_copy(update={key: redact(text) for key, text in cause})
         is_retained = not isinstance(error, NotFound)
-        return await self._record(
-            task, output_lifecycle.describe_failed_collection(task, cause, is_retained=is_retained)
-        )
+        outputs = output_lifecycle.describe_failed_collection(task, attempt, cause, is_retained=is_retained)
+        return await self._record(task, attempt, outputs)
 
     async def request(self, task_id: str) -> str:
         """Record that a task's outputs are to be collected again, and return the home node of its provider.
@@ -93,9 +94,9 @@ class OutputCollector:
             Conflict: It has not finished, or has never had outputs.
         """
         task = await self.store.tasks.update(task_id, partial(output_lifecycle.set_collecting, is_collecting=True))
-        _require_result(task)
+        attempt = _select_attempt(task)
         homes = {state.info.id: state.info.home for state in await self.store.providers.list_states()}
-        return homes.get(task.attempts[-1].provider_id) or self.policy.node
+        return homes.get(attempt.provider_id) or self.policy.node
 
     async def collect_again(self, task_id: str) -> TaskOutputs:
         """Collect the outputs of a finished task if that is requested, and then release its instance. Idempotent.
@@ -104,24 +105,29 @@ class OutputCollector:
         """
         task = await self.store.tasks.get(task_id)
         failing_since, progress = time.monotonic(), task.message
-        while _require_result(task).is_collecting:
+        attempt = _select_attempt(task)
+        while output_lifecycle.is_collection_due(task, attempt):
             try:
-                task = await self.collect(task, self._get_provider(task))
+                task = await self.collect(task, attempt, self._get_provider(attempt))
             except (ProviderUnavailable, Forbidden) as error:
                 if (task := await self.store.tasks.get(task_id)).message != progress:
                     failing_since, progress = time.monotonic(), task.message
                 if time.monotonic() - failing_since > _OUTAGE_LIMIT_S:
-                    task = await self.record_failure(task, error)
+                    task = await self.record_failure(task, attempt, error)
                 else:
                     await asyncio.sleep(_RETRY_DELAY_S)
-        if not (outputs := _require_result(task)).error:
-            await self._release_instance(task)
-        return outputs
+        attempt = _select_attempt(task, attempt.number)
+        assert attempt.outputs
+        if not attempt.outputs.error:
+            await self._release_instance(task, attempt)
+        return attempt.outputs
 
-    async def _store_outputs(self, task: Task, provider: Provider, incoming: IncomingFile) -> TaskOutputs:
-        reporter = asyncio.create_task(self._report_progress(task, incoming))
+    async def _store_outputs(
+        self, task: Task, attempt: TaskAttempt, provider: Provider, incoming: IncomingFile
+    ) -> TaskOutputs:
+        reporter = asyncio.create_task(self._report_progress(task, attempt, incoming))
         try:
-            files, skipped = await self._transfer(task, provider, incoming)
+            files, skipped = await self._transfer(task, attempt, provider, incoming)
         except TimeoutError:
             message, hint = "The transfer of the outputs has stalled.", "See `iarnet providers ls`."
             raise ProviderUnavailable(message, where=provider.info.id, hint=hint) from None
@@ -131,9 +137,9 @@ class OutputCollector:
         finally:
             reporter.cancel()
             await asyncio.wait([reporter])
-        id, archive = build_outputs_id(task.id), incoming.path.name
+        id, archive = build_file_set_id(task, attempt), incoming.path.name
         stored = FileSet(id=id, archive=archive, project=task.project, files=tuple(files))
-        await self.store.task_files.put_outputs(task.id, task.attempts[-1].number, stored)
+        await self.store.task_files.put_outputs(task.id, attempt.number, stored)
         return TaskOutputs(
             file_count=stored.file_count,
             size_bytes=stored.size_bytes,
@@ -141,8 +147,10 @@ class OutputCollector:
             skipped=tuple(skipped[:_LISTED_SKIPPED]),
         )
 
-    async def _transfer(self, task: Task, provider: Provider, incoming: IncomingFile) -> ArchiveIndex:
-        source, name = require_task_files(provider), task.attempts[-1].instance
+    async def _transfer(
+        self, task: Task, attempt: TaskAttempt, provider: Provider, incoming: IncomingFile
+    ) -> ArchiveIndex:
+        source, name = require_task_files(provider), attempt.instance
         if offset := incoming.size:
             digest = await incoming.compute_digest()
             async with aclosing(source.export_outputs(name, offset)) as chunks:
@@ -156,8 +164,7 @@ class OutputCollector:
         async with aclosing(source.export_outputs(name)) as chunks:
             return await incoming.receive_archive(chunks)
 
-    async def _report_progress(self, task: Task, incoming: IncomingFile) -> None:
-        attempt = task.attempts[-1]
+    async def _report_progress(self, task: Task, attempt: TaskAttempt, incoming: IncomingFile) -> None:
         while True:
             await asyncio.sleep(_PROGRESS_INTERVAL_S)
             with suppress(StoreUnavailable, NotFound):
@@ -165,16 +172,14 @@ class OutputCollector:
                     task.id, lambda current: output_lifecycle.report_progress(current, attempt, incoming.size)
                 )
 
-    async def _record(self, task: Task, outputs: TaskOutputs) -> Task:
-        attempt = task.attempts[-1]
+    async def _record(self, task: Task, attempt: TaskAttempt, outputs: TaskOutputs) -> Task:
         return await self.store.tasks.update(
             task.id, lambda current: output_lifecycle.record_outputs(current, attempt, outputs)
         )
 
-    async def _release_instance(self, task: Task) -> None:
-        attempt = task.attempts[-1]
+    async def _release_instance(self, task: Task, attempt: TaskAttempt) -> None:
         try:
-            provider = self._get_provider(task)
+            provider = self._get_provider(attempt)
             if not attempt.is_retained:
                 await provider.remove(attempt.instance, TASK_EPOCH)
             elif isinstance(provider, LingeringTasks):
@@ -182,9 +187,10 @@ class OutputCollector:
         except IarnetError as error:  # the janitor removes it, at the latest after the task
             log.warning("releasing the instance of a task failed", task=task.id, problem=error.message)
         self.janitor.schedule_cleanup(attempt.provider_id)
+        self.janitor.schedule_volume_cleanup(task)
 
-    def _get_provider(self, task: Task) -> Provider:
-        id = task.attempts[-1].provider_id
+    def _get_provider(self, attempt: TaskAttempt) -> Provider:
+        id = attempt.provider_id
         try:
             return self.providers.get(id)
         except NotFound:
@@ -192,8 +198,9 @@ class OutputCollector:
             raise ProviderUnavailable(f"Provider {id} is not connected.", where=id, hint=hint) from None
 
 
-def _require_result(task: Task) -> TaskOutputs:
-    if not (task.is_finished and task.attempts and (outputs := task.attempts[-1].outputs)):
+def _select_attempt(task: Task, number: int | None = None) -> TaskAttempt:
+    requested = None if number else output_lifecycle.find_collecting_attempt(task)
+    if not (task.is_finished and (attempt := requested or task.find_output_attempt(number))):
         message = f"Task {task.id} has no outputs to collect again."
         raise Conflict(message, where=task.id, hint=f"See `iarnet tasks show {task.id}`.")
-    return outputs
+    return attempt

@@ -44,6 +44,7 @@ from iarnet.runtime import fault_injection
 from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue import task_lifecycle as lifecycle
 from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
+from iarnet.scheduling.queue.output_lifecycle import hold_outputs
 from iarnet.scheduling.queue.volume_placement import find_failover_obstacle
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
@@ -202,7 +203,7 @@ class TaskRunner:
         if until != "collect" and (needs_copy or lifecycle.awaits_outputs(task)):
             return task
         if lifecycle.awaits_outputs(task):
-            task = await self.outputs.collect(task, provider)
+            task = await self.outputs.collect(task, task.attempts[-1], provider)
             if not task.active_attempt or task.active_attempt.instance != name:  # another process has ended it
                 return task
         if task.attempts[-1].holds_outputs:
@@ -467,11 +468,18 @@ class TaskRunner:
             message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
             if is_leaving:
                 message = f"Provider {id} was unreachable for {self.policy.failover_delay_s:g} s."
-            hint = "If the instance still exists, it is removed when the provider returns."
+            hint = "If the instance still runs, it is stopped when the provider returns."
             lost = TaskError(code=error.code, message=message, where=id, hint=hint)
             if lifecycle.awaits_outputs(task):
-                await self.outputs.record_failure(task, ProviderUnavailable(error.message, where=id, hint=error.hint))
-            return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
+                cause = ProviderUnavailable(error.message, where=id, hint=error.hint)
+                await self.outputs.record_failure(task, task.attempts[-1], cause)
+            outcome: TaskOutcome = "stopped" if task.is_stop_requested else "lost"
+
+            def give_up(current: Task) -> Task:
+                current = lifecycle.decide_attempt(current, outcome, lost)
+                return hold_outputs(current) if state else current
+
+            return await self._end(await self.store.tasks.update(task_id, give_up))
         advice = obstacle or f"The {task.kind} moves if that continues for {self.policy.failover_delay_s:g} s."
         message = f"Waiting for provider {id}, which does not respond. {advice}"
         await self.store.tasks.update(task_id, lambda current: current.model_copy(update={"message": message}))

@@ -20,7 +20,7 @@ from iarnet.providers.base import Providers
 from iarnet.runtime.controllers import Controller
 from iarnet.scheduling.placement.machines import list_possible_machines
 from iarnet.scheduling.queue.allocation_lifecycle import has_expired
-from iarnet.scheduling.queue.output_lifecycle import set_collecting
+from iarnet.scheduling.queue.output_lifecycle import find_collecting_attempt, set_collecting
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.scheduling.queue.task_queue import require_possible_fit
@@ -156,16 +156,17 @@ class TaskService:
             await self.files.delete_unused([task])
         await self._remove_instance(task)
 
-    async def collect_outputs(self, task_id: str, actor: str) -> Task:
+    async def collect_outputs(self, task_id: str, actor: str, attempt: int | None = None) -> Task:
         """Have the outputs of a finished task collected again, if they are still in its instance, and return it.
 
         Raises:
             NotFound: The task does not exist.
+            Conflict: The outputs of another attempt are being collected.
             ProviderUnavailable: Temporal does not respond.
         """
         before = await self.store.tasks.get(task_id)
-        task = await self.store.tasks.update(task_id, partial(set_collecting, is_collecting=True))
-        if task.is_finished and task.attempts and task.attempts[-1].holds_outputs:
+        task = await self.store.tasks.update(task_id, partial(set_collecting, number=attempt, is_collecting=True))
+        if find_collecting_attempt(task):
             is_new = task != before  # a workflow that is still open has then recorded its result
             try:
                 await self.dispatcher.workflows.collect_outputs(task, actor, replace=is_new)

@@ -37,6 +37,9 @@ def download_task_files(
     output: Annotated[
         str | None, typer.Option("--output", metavar="DIR", help="Target directory. Defaults to ID-outputs.")
     ] = None,
+    attempt: Annotated[
+        int | None, typer.Option(min=1, metavar="N", help="The attempt. Defaults to the last that has outputs.")
+    ] = None,
 ) -> None:
     """Download a finished task's output files.
 
@@ -49,5 +52,5 @@ def download_task_files(
     if task.spec.source and task.spec.source.is_upload:
         mark_output_directory(directory, session.cwd.resolve())
     session.output.print_result(
-        {"directory": str(directory), "files": download_outputs(session, task, directory, path)}
+        {"directory": str(directory), "files": download_outputs(session, task, directory, path, attempt)}
     )

@@ -254,9 +254,11 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     yield from list_volume_facts(spec, None if task.state == "succeeded" else task.own_volume, task.attempts)
     yield "Depends on", ", ".join(task.dependencies)
     yield "Inputs", ", ".join(each.name or "." for each in spec.inputs)
-    if task.attempts and (outputs := task.attempts[-1].outputs):
+    for attempt, outputs in ((each, each.outputs) for each in reversed(task.attempts) if each.outputs):
         kept = f"{outputs.file_count} files, {format_size(outputs.size_bytes)}B"
-        yield "Outputs", outputs.error.message if outputs.error else kept
+        if outputs.error:
+            kept = f"{outputs.error.message} {outputs.error.hint}" if attempt.was_given_up else outputs.error.message
+        yield f"Outputs of attempt {attempt.number}" if attempt.was_given_up else "Outputs", kept
     yield "Project", task.project
     yield "Submitted", f"{_format_time(task.created_at)} by {task.actor}"
     yield "Finished", _format_time(task.finished_at)

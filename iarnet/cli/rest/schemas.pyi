@@ -5666,6 +5666,7 @@ class TaskAttempt(TypedDict):
     error: NotRequired[TaskError | None]
     outputs: NotRequired[TaskOutputs | None]
     is_retained: NotRequired[bool]
+    was_given_up: NotRequired[bool]
     ports: NotRequired[list[PortBinding]]
     devices: NotRequired[list[DeviceGrant]]
     preemption: NotRequired[Preemption | None]

@@ -19,7 +19,7 @@ from iarnet.models.own_volume import DEFAULT_CHECKPOINT_INTERVAL_S, Checkpoint, 
 from iarnet.models.task import Task
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
-from iarnet.models.workload import TASK_APP, TASK_EPOCH
+from iarnet.models.workload import TASK_APP
 from iarnet.providers.base import Providers
 from iarnet.runtime.controllers import Controller
 from iarnet.runtime.local_health import loop_time
@@ -106,10 +106,10 @@ class OwnVolumeKeeper:
         return any(state.info.id == provider_id and state.status != "unreachable" for state in own)
 
     async def _take_over(self, task: Task, volume: OwnVolumeLocation) -> bool:
-        """Remove the instances that were given up and may still write to a volume. Return whether it exists."""
+        """Stop the instances that were given up and may still write to a volume. Return whether it exists."""
         for each in task.attempts[:-1]:
             if each.exit_code is None and each.volume == volume.key:
-                await self.providers.get(volume.provider_id).remove(each.instance, TASK_EPOCH)
+                await self.janitor.stop_given_up(task, each, self.providers.get(volume.provider_id))
         if is_present := volume.key in await self.helpers.list_volume_keys(TASK_APP, volume.provider_id):
             await self.store.volumes.confirm([VolumeRecord(app=TASK_APP, **dict(volume))])
         return is_present

@@ -28,7 +28,7 @@ def settle_gang(members: Sequence[Task], now: datetime) -> list[Task]:
     if not all(each.attempts for each in members):
         return list(members)
     # A member that only awaits the collection of its outputs disturbs no other, but it cannot run again with them.
-    uncollected = [each for each in members if each.attempts[-1].holds_outputs]
+    uncollected = [each for each in members if each.attempts[-1].holds_final_outputs]
     failed = [each for each in members if _has_failed(each.attempts[-1])]
     if failed and any(map(_has_retries, uncollected)):
         return [request_stop(each, now) for each in members]

@@ -1,5 +1,6 @@
-"""State transitions of the collection of a task's outputs (decision 0319)."""
+"""State transitions of the collection of a task's outputs (decisions 0319 and 0328)."""
 
+from iarnet.errors import Conflict
 from iarnet.models.quantity import format_size
 from iarnet.models.task import (
     COLLECTING_MESSAGE,
@@ -9,13 +10,29 @@ from iarnet.models.task import (
     TaskError,
     TaskOutputs,
 )
+from iarnet.scheduling.queue.task_lifecycle import discard_held_outputs
 
 
 def is_collection_due(task: Task, attempt: TaskAttempt) -> bool:
-    """Return whether an attempt is still the task's last one, and its outputs are to be collected now."""
-    if not task.attempts or (last := task.attempts[-1]).number != attempt.number:
+    """Return whether the outputs of an attempt are to be collected now: on request, or because it is ending."""
+    if not (current := task.find_attempt(attempt.number)):
         return False
-    return last.outputs.is_collecting if last.outputs else task.active_attempt is not None
+    return current.outputs.is_collecting if current.outputs else current == task.active_attempt
+
+
+def hold_outputs(task: Task) -> Task:
+    """Return the task whose active attempt is given up. If its program may have written outputs, they are kept."""
+    attempt = task.attempts[-1]
+    if not (task.spec.outputs and attempt.deployed_at) or attempt.exit_code is not None or task.kind != "task":
+        return task
+    message = (
+        f"Attempt {attempt.number} was given up, so its outputs may be incomplete. "
+        f"They stay on {attempt.provider_id} until the task succeeds or is removed."
+    )
+    hint = f"Once that provider is back, run `iarnet tasks download {task.id} --attempt {attempt.number}`."
+    error = TaskError(code=OUTPUTS_UNAVAILABLE_CODE, message=message, where=attempt.provider_id, hint=hint)
+    outputs = TaskOutputs(error=error, is_retained=True)
+    return task.update_attempt(outputs=outputs, is_retained=True, was_given_up=True)
 
 
 def report_progress(task: Task, attempt: TaskAttempt, size_bytes: int) -> Task:
@@ -31,32 +48,52 @@ def record_outputs(task: Task, attempt: TaskAttempt, outputs: TaskOutputs) -> Ta
     """
     if not is_collection_due(task, attempt):
         return task
-    last = task.attempts[-1]
-    task = task.update_attempt(outputs=outputs).model_copy(update={"message": ""})
-    if last.outcome == "succeeded" or last.lacks_only_outputs:
+    current = task.find_attempt(number := attempt.number)
+    assert current
+    task = task.update_attempt(number, outputs=outputs).model_copy(update={"message": ""})
+    if current.outcome == "succeeded" or current.lacks_only_outputs:
         outcome = "failed" if outputs.error else "succeeded"
-        task = task.update_attempt(outcome=outcome, error=outputs.error)
+        task = task.update_attempt(number, outcome=outcome, error=outputs.error)
         if task.is_finished:
             task = task.model_copy(update={"state": outcome, "error": outputs.error})
-    if task.is_finished and task.spec.cleanup and not (outputs.error or last.was_filling_disk):
-        task = task.update_attempt(is_retained=False)
-    return task
+    if task.is_finished and task.spec.cleanup and not (outputs.error or current.was_filling_disk):
+        task = task.update_attempt(number, is_retained=False)
+    return discard_held_outputs(task) if task.state == "succeeded" else task
 
 
-def describe_failed_collection(task: Task, cause: TaskError, *, is_retained: bool = True) -> TaskOutputs:
+def describe_failed_collection(
+    task: Task, attempt: TaskAttempt, cause: TaskError, *, is_retained: bool = True
+) -> TaskOutputs:
     """Return the result of a collection that has failed. Without `is_retained`, the files no longer exist."""
     message, hint = f"The outputs could not be collected. {cause.message}", cause.hint
     if is_retained:
-        message += f" They stay on {task.attempts[-1].provider_id} until the task is removed."
-        hint = f"{hint} Run `iarnet tasks download {task.id}` to collect them again.".lstrip()
+        option = f" --attempt {attempt.number}" if attempt.was_given_up else ""
+        message += f" They stay on {attempt.provider_id} until the task is removed."
+        hint = f"{hint} Run `iarnet tasks download {task.id}{option}` to collect them again.".lstrip()
     error = TaskError(code=OUTPUTS_UNAVAILABLE_CODE, message=message, where=cause.where, hint=hint)
     return TaskOutputs(error=error, is_retained=is_retained)
 
 
-def set_collecting(task: Task, *, is_collecting: bool) -> Task:
-    """Return the task with or without a request to collect again. Only one that holds outputs changes."""
-    outputs = task.attempts[-1].outputs if task.is_finished and task.attempts else None
-    if not (outputs and outputs.is_retained) or outputs.is_collecting == is_collecting:
+def find_collecting_attempt(task: Task) -> TaskAttempt | None:
+    """Return the attempt whose outputs are being collected on request, or None."""
+    return next((each for each in task.attempts if each.outputs and each.outputs.is_collecting), None)
+
+
+def set_collecting(task: Task, number: int | None = None, *, is_collecting: bool) -> Task:
+    """Return the task with or without a request to collect the outputs that an attempt holds.
+
+    Without a number, that is the attempt which is being collected, or else `Task.find_output_attempt`.
+
+    Raises:
+        Conflict: The outputs of another attempt are being collected.
+    """
+    busy = find_collecting_attempt(task)
+    attempt = busy if busy and number is None else task.find_output_attempt(number)
+    outputs = attempt.outputs if attempt and task.is_finished else None
+    if not (attempt and outputs and outputs.is_retained) or outputs.is_collecting == is_collecting:
         return task
-    task = task.update_attempt(outputs=outputs.model_copy(update={"is_collecting": is_collecting}))
+    if busy and is_collecting:
+        hint = f"Run `iarnet tasks download {task.id} --attempt {busy.number}` first."
+        raise Conflict(f"The outputs of attempt {busy.number} are being collected.", where=task.id, hint=hint)
+    task = task.update_attempt(attempt.number, outputs=outputs.model_copy(update={"is_collecting": is_collecting}))
     return task.model_copy(update={"message": f"{COLLECTING_MESSAGE}." if is_collecting else ""})

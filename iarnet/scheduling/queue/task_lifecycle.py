@@ -166,7 +166,7 @@ def will_retry(task: Task) -> bool:
     )
     return (
         failed
-        and not (task.is_stop_requested or attempt.was_filling_disk or attempt.holds_outputs)
+        and not (task.is_stop_requested or attempt.was_filling_disk or attempt.holds_final_outputs)
         and len(task.attempts) <= task.spec.retries
     )
 
@@ -177,8 +177,17 @@ def end_attempt(task: Task, now: datetime, *, is_retained: bool = False) -> Task
     if will_retry(task):
         return task.model_copy(update={"state": "queued", "message": ""})
     last = task.attempts[-1]
+    task = discard_held_outputs(task) if last.outcome == "succeeded" else task
     ended = {"state": last.outcome, "error": last.error, "exit_code": last.exit_code, "finished_at": now}
     return task.model_copy(update=ended | {"message": ""})
+
+
+def discard_held_outputs(task: Task, number: int | None = None) -> Task:
+    """Return the task without the instances and outputs that its given-up attempts hold, or that one of them does."""
+    for each in task.attempts:
+        if each.was_given_up and each.holds_outputs and number in (None, each.number):
+            task = task.update_attempt(each.number, outputs=None, is_retained=False)
+    return task
 
 
 def withdraw_attempt(task: Task, reason: str, now: datetime) -> Task:

@@ -148,6 +148,8 @@ class TaskFileRepository(Protocol):
     async def put_outputs(self, task_id: str, attempt: int, file_set: FileSet) -> None:
         """Store the outputs of a task's attempt in place of any others.
 
+        A finished task also accepts the separate set of an attempt that was given up.
+
         Raises:
             Conflict: The task no longer exists, or waits for a later attempt, or has one.
         """

@@ -134,6 +134,33 @@ def test_work_resumes_after_preemption_a_move_and_a_lost_host(nodes: Nodes, tmp_
     until(lambda: not any((tmp_path / "nas" / "snapshots").iterdir()), "the copies are deleted", 90)
 
 
+def test_outputs_on_a_lost_host_are_downloaded_after_a_failed_retry(nodes: Nodes, tmp_path: Path) -> None:
+    node, peer = nodes
+    script = """
+    cd $IARNET_OUTPUT_DIR; echo $IARNET_TASK_ATTEMPT > result; echo "saved $IARNET_TASK_ATTEMPT 1"
+    [ $IARNET_TASK_ATTEMPT = 1 ] && sleep 1000
+    """
+    node.ok("providers", "cordon", _LOCAL)
+    (id,) = submit(node, describe_script(script, outputs=True, retries=1, stop_grace_period_s=0))
+    wait_for_attempt(node, id, 1, "node2")
+    node.ok("providers", "uncordon", _LOCAL)
+    peer.kill_host()
+    assert wait_for(node, id, lambda task: task["finished_at"])["state"] == "failed"
+    assert f"download {id} --attempt 1" in " ".join(node.ok("tasks", "show", id).out.split())
+
+    peer.restart_host()
+    wait_for(node, id, lambda task: task["attempts"][0]["exit_code"] is not None)
+    download = ("tasks", "download", id, "--output", str(tmp_path))
+    assert "may be incomplete" in " ".join(node.ok(*download, "--attempt", "1").err.split())
+    assert (tmp_path / "result").read_text() == "1\n"
+    node.ok(*download)
+    assert (tmp_path / "result").read_text() == "2\n"
+    node.ok("tasks", "rm", id, "--yes")
+    until(
+        lambda: id not in str(peer.list_containers(stopped=True)) and not list_volumes(peer, id), "nothing stays", 90
+    )
+
+
 def start_bystanders(node: ClusterNode) -> list[str]:
     """Start three tasks and a claim without a target on the peer, and return their IDs."""
     small: dict[str, Any] = {"resources": {"cpu_millis": 50}, "stop_grace_period_s": 0}

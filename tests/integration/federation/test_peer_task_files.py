@@ -145,7 +145,8 @@ async def test_only_old_files_without_an_index_or_an_attempt_are_orphans(borrowe
     files, directory = get_files(borrower), borrower.runner.policy.files.directory
     assert (await files.upload(read(), "file")).id == (await files.upload(read(), "file")).id
     (upload,) = os.listdir(directory)
-    kept = {upload, build_archive_name(await borrower.store.tasks.get(borrower.task_id)), "notes.txt"}
+    task = await borrower.store.tasks.get(borrower.task_id)
+    kept = {upload, build_archive_name(task, task.attempts[-1]), "notes.txt"}
     for name in {*kept, f"upload.{'0' * 32}", f"outputs.{borrower.task_id}.7.0", "outputs.removed.1.0"}:
         (directory / name).touch()
         os.utime(directory / name, (0, 0))

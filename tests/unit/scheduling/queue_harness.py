@@ -59,7 +59,7 @@ class QueueHarness:
         self._registry = registry
         service, images = self.service, UnavailableImageBuilder()
         parts = (self.store, registry, images, context.secrets, service.dispatcher, service.janitor, service.policy)
-        self._runner = TaskRunner(*parts, clock)
+        self.runner = TaskRunner(*parts, clock)
         self._overdue_runner = TaskRunner(*parts, lambda: clock() + timedelta(seconds=2 * _TIMEOUT_S))
 
     async def add_provider(self, id: str, gib: int, devices: Iterable[Device] = (), **info: Any) -> None:
@@ -96,7 +96,7 @@ class QueueHarness:
         # Victims are marked in the second pass that chooses them.
         while quiet_passes < 2:
             while ending := [task for task in await self.store.tasks.list_tasks(ACTIVE_STATES) if task.is_ending]:
-                await self._runner.run_attempt(ending[0].id)
+                await self.runner.run_attempt(ending[0].id)
             await self.service.dispatcher.dispatch()
             before, rows = rows, await self.store.tasks.list_tasks()
             quiet_passes = quiet_passes + 1 if rows == before else 0
@@ -104,7 +104,7 @@ class QueueHarness:
     async def start_instances(self) -> None:
         """Let each assigned attempt start. A runner can be interrupted at any time, so none is left running."""
         for task in await self.store.tasks.list_tasks(["starting"]):
-            attempt = asyncio.create_task(self._runner.run_attempt(task.id))
+            attempt = asyncio.create_task(self.runner.run_attempt(task.id))
             async with asyncio.timeout(_DEADLINE_S):
                 while (await self.store.tasks.get(task.id)).state != "running":
                     assert not attempt.done(), attempt.result()

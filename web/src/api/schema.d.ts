@@ -5581,7 +5581,7 @@ export interface paths {
         };
         /**
          * List a task's output files
-         * @description Return the files that the last attempt of a finished task left in its output directory.
+         * @description Return the files that an attempt of a finished task left in its output directory.
          */
         get: operations["listTaskFiles"];
         put?: never;
@@ -5603,7 +5603,7 @@ export interface paths {
         put?: never;
         /**
          * Collect a task's output files again
-         * @description Repeat a collection that has failed. It has ended once `outputs.is_collecting` of the last attempt is false.
+         * @description Collect outputs that are still on a provider, until the attempt's `outputs.is_collecting` is false.
          *
          *     A task whose instance does not hold its outputs is returned unchanged.
          */
@@ -22373,6 +22373,7 @@ export interface components {
          *     `gang_addresses` has the IPv4 addresses between which a gang of containers sends its traffic.
          *     `volume` is the key of the task's own volume that it mounts, and `volume_note` says what it found there.
          *     `volume_copies` has the key of the cached copy that it mounts in place of a named volume, by name.
+         *     `was_given_up` is set if it has outputs, and its provider became unreachable before its exit was seen.
          */
         TaskAttempt: {
             /** Number */
@@ -22415,6 +22416,11 @@ export interface components {
              * @default false
              */
             is_retained: boolean;
+            /**
+             * Was Given Up
+             * @default false
+             */
+            was_given_up: boolean;
             /**
              * Ports
              * @default []
@@ -22733,8 +22739,8 @@ export interface components {
          *
          *     Attributes:
          *         skipped: The first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
-         *         is_retained: The collection has failed, and the files remain in the instance, so it can be repeated.
-         *         is_collecting: It is being repeated.
+         *         is_retained: The files remain in the instance, so they can be collected later.
+         *         is_collecting: That is being done.
          */
         TaskOutputs: {
             /**
@@ -34596,7 +34602,10 @@ export interface operations {
     };
     listTaskFiles: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The attempt whose outputs are meant. By default, the last that has any. */
+                attempt?: number;
+            };
             header?: never;
             path: {
                 task_id: string;
@@ -34619,7 +34628,10 @@ export interface operations {
     };
     collectTaskFiles: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The attempt whose outputs are meant. By default, the last that has any. */
+                attempt?: number;
+            };
             header?: {
                 /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
                 "Idempotency-Key"?: string;
@@ -34648,6 +34660,8 @@ export interface operations {
             query?: {
                 /** @description Only this file, and no archive. */
                 path?: string;
+                /** @description The attempt whose outputs are meant. By default, the last that has any. */
+                attempt?: number;
             };
             header?: {
                 /** @description One range of bytes, such as `bytes=1024-`. */

@@ -29,7 +29,9 @@ def test_superseded_attempt_records_nothing() -> None:
 def test_uncollected_outputs_disturb_no_other_member_and_prevent_a_retry(outcome: TaskOutcome, state: str) -> None:
     first, second = map(start, build_tasks(build_spec(outputs=True, retries=1, count=2, gang=True)))
     first = lifecycle.decide_attempt(first, "succeeded")
-    outputs = describe_failed_collection(first, TaskError(code="InsufficientCapacity", message="It is full."))
+    outputs = describe_failed_collection(
+        first, first.attempts[0], TaskError(code="InsufficientCapacity", message="It is full.")
+    )
     first = lifecycle.end_attempt(record_outputs(first, first.attempts[0], outputs), NOW)
     assert (first.state, first.attempts[0].is_retained) == ("failed", True)
     assert settle_gang([first, second], NOW) == [first, second]

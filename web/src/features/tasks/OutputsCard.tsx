@@ -26,7 +26,13 @@ const ROWS = 10;
 /** Show the files that a task has written, to download singly or as an archive. */
 export function OutputsCard({ task }: { task: Task }) {
   const t = useT();
-  const outputs = task.finished_at ? task.attempts.at(-1)?.outputs : null;
+  // The routes select the same attempt by default.
+  const attempts = task.finished_at ? task.attempts.filter((each) => each.outputs) : [];
+  const shown =
+    attempts.findLast(
+      (each) => each.outcome === "succeeded" || each.outputs?.is_retained || each.outputs?.file_count,
+    ) ?? attempts.at(-1);
+  const outputs = shown?.outputs;
   const download = useDownload(task.id, "");
   const hasFiles = !!outputs?.file_count;
   const actions = hasFiles && (
@@ -49,6 +55,11 @@ export function OutputsCard({ task }: { task: Task }) {
       />
       {outputs?.is_collecting && <Alert title={task.message} className="m-4" />}
       {outputs?.error && !outputs.is_collecting && <Problem error={outputs.error} className="m-4" />}
+      {attempts.map(
+        (each) =>
+          each !== shown &&
+          each.outputs?.error && <Problem key={each.number} error={each.outputs.error} className="m-4" />,
+      )}
       {hasFiles && <FileList id={task.id} />}
       {!hasFiles && !outputs?.error && (
         <EmptyState title={t(task.finished_at ? "outputs.none" : "outputs.pending")} className="py-6" />
