@@ -20,7 +20,7 @@ from starlette.types import Scope
 
 from api.access import authorize, create_not_found_error, create_undeclared_error
 from api.audit import note_check, record_intent
-from iarnet.errors import InvalidInput
+from iarnet.errors import Forbidden, InvalidInput
 from iarnet.models.access import OWNED_KINDS, PROJECT_ACTIONS, Action, Principal, Resource, ResourceKind
 from iarnet.models.project import (
     DEFAULT_PROJECT,
@@ -198,6 +198,10 @@ class Requirement:
     async def __call__(self, connection: HTTPConnection, principal: PrincipalDep) -> None:
         """Authorize the request. Raises `Forbidden`, or `NotFound` for a resource in a foreign project."""
         await self._authorize(connection, principal)
+        # A route of the node's API may ask for no more than `model.call`.
+        if principal.models is not None and not connection.scope["path"].startswith("/v1/"):
+            hint = "Send it only to the OpenAI-compatible endpoint, below `/v1/`."
+            raise Forbidden("This token can only call models.", where="Authorization", hint=hint)
         await record_intent(connection)
 
     async def _authorize(self, connection: HTTPConnection, principal: Principal) -> None:

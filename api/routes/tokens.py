@@ -14,7 +14,7 @@ from iarnet.access.identity.api_tokens import create_api_token
 from iarnet.access.identity.opaque_tokens import ID_PATTERN
 from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import Conflict, NotFound
-from iarnet.models.access import Resource
+from iarnet.models.access import LOCAL_ADMINISTRATOR, Resource
 from iarnet.models.base import STRICT_NUMBER, PlainText, StrictBoolean, Value
 from iarnet.models.user import Credential, TokenScope, UserName
 
@@ -24,7 +24,10 @@ _DAY_S = 86400
 
 
 class ApiTokenBody(Value):
-    """An API token. `user` is its owner; naming anyone but the caller needs `user.manage`."""
+    """An API token. `user` is its owner; naming anyone but the caller needs `user.manage`.
+
+    Without `user`, a token for models that is created with the node's own token belongs to its project.
+    """
 
     description: PlainText = Field(min_length=1, max_length=200, examples=["nightly deployment"])
     scope: TokenScope = Field(examples=[{"projects": ["default"], "role": "deployer"}])
@@ -73,7 +76,8 @@ async def list_tokens(
         authorize(principal, "user.read", Resource(kind="token"))
     elif isinstance(principal, UserPrincipal) and principal.credential.kind == "api-token":
         return ApiTokenList(tokens=[principal.credential])
-    return ApiTokenList(tokens=await context.store.credentials.list_api_tokens(None if all_users else principal.name))
+    owner = "" if principal is LOCAL_ADMINISTRATOR else principal.name
+    return ApiTokenList(tokens=await context.store.credentials.list_api_tokens(None if all_users else owner))
 
 
 @router.post(
@@ -89,6 +93,8 @@ async def create_token(body: ApiTokenBody, principal: PrincipalDep, context: Con
     owner = body.user or principal.name
     if owner != principal.name:
         authorize(principal, "user.manage", Resource(kind="user", name=owner))
+    elif principal is LOCAL_ADMINISTRATOR and body.scope.models:
+        owner = ""
     elif not isinstance(principal, UserPrincipal):
         hint = "Create a service account with `iarnet admin users create NAME --no-password`, and pass `--user NAME`."
         raise Conflict(f"An API token belongs to a user, and {owner} is not one.", where="user", hint=hint)

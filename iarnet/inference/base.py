@@ -43,7 +43,7 @@ class TokenMeter(Protocol):
     """Counts tokens, and enforces the limits on their rate."""
 
     async def admit(self, caller: ModelCaller, model: str) -> None:
-        """Count a request that is about to be sent. Raises `RateLimited` if the caller has exceeded a limit."""
+        """Count a request that is about to be sent. Raises `TooManyRequests` if the caller has exceeded a limit."""
 
     def record(self, caller: ModelCaller, model: str, owner: str, usage: TokenUsage) -> None:
         """Add the tokens of a request that the node named `owner` has answered. Never waits and never raises."""

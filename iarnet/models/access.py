@@ -341,11 +341,17 @@ class Principal(Value):
     Attributes:
         actions: What it may do on the whole node and in every project.
         projects: What it may do in addition, by project.
+        models: The only models that it may call. None for all.
     """
 
     name: str
     actions: frozenset[Action] = frozenset()
     projects: dict[str, frozenset[Action]] = Field(default_factory=dict)
+    models: frozenset[str] | None = None
+
+    def may_call_model(self, name: str) -> bool:
+        """Return whether it is not limited to other models. A call also needs `model.call` in its project."""
+        return self.models is None or name in self.models
 
     def is_allowed(self, action: Action, project: str | None = None) -> bool:
         """Return whether it may perform an action in a project, or without one on the whole node."""

@@ -1,9 +1,9 @@
 """Users, their sessions and API tokens, and the keys that sign access tokens."""
 
 from datetime import datetime
-from typing import Annotated, Literal, NamedTuple
+from typing import Annotated, Literal, NamedTuple, Self
 
-from pydantic import Field, StringConstraints
+from pydantic import Field, StringConstraints, model_validator
 
 from iarnet.errors import NotFound
 from iarnet.models.access import (
@@ -19,6 +19,7 @@ from iarnet.models.access import (
     list_role_actions,
 )
 from iarnet.models.base import Timestamp, Value
+from iarnet.models.devices import ModelName
 from iarnet.models.project import ProjectName
 
 OIDC_NAME_PREFIX = "oidc:"
@@ -66,25 +67,38 @@ class TokenScope(Value):
         projects: Null for all projects, and for the node.
         role: Allows this role's actions. Without `role` and `actions`, all actions are allowed.
         actions: Allows these actions.
+        models: Allows calls of these models below `/v1/`, in exactly one project, and nothing else.
     """
 
     projects: tuple[ProjectName, ...] | None = Field(min_length=1, max_length=100)
     role: Role | None = None
     actions: tuple[Action, ...] = Field((), max_length=200)
+    models: tuple[ModelName, ...] = Field((), max_length=100)
+
+    @model_validator(mode="after")
+    def _check_models(self) -> Self:
+        if self.models and (self.role or self.actions):
+            raise ValueError("a token that is limited to models cannot have a role or actions")
+        if self.models and len(self.projects or ()) != 1:
+            raise ValueError("a token that is limited to models needs exactly one project")
+        return self
 
     def narrow(self, owner: Principal) -> Principal:
         """Return the owner's permissions that are within the scope."""
-        actions = frozenset(self.actions)
+        actions: frozenset[Action] = frozenset(["model.call"] if self.models else self.actions)
         if self.role:
             actions |= MEMBER_ACTIONS | list_role_actions(self.role, in_all_projects=self.projects is None)
         return owner.restrict(actions or None, None if self.projects is None else frozenset(self.projects))
 
 
 class Credential(Value):
-    """A session or an API token, without its secret. Only an API token has a `scope`."""
+    """A session or an API token, without its secret. Only an API token has a `scope`.
+
+    `user` is empty for a token that belongs to its project. Such a token is always limited to models.
+    """
 
     id: str = Field(examples=["0123456789abcdef"])
-    user: UserName
+    user: str = Field(examples=["ada"])
     kind: CredentialKind
     description: str = Field("", examples=["nightly deployment"])
     scope: TokenScope | None = None
@@ -103,7 +117,7 @@ class CredentialAccess(NamedTuple):
     """A stored credential of an enabled user, with the data that verifies it.
 
     Attributes:
-        principal: All of the user's permissions, whatever the credential's scope.
+        principal: All of the user's permissions, whatever the credential's scope. Without a user, those of the scope.
         key: The signing key that was asked for, if it exists.
     """
 

@@ -7,7 +7,9 @@ from typing import Any
 from sqlalchemy import Connection, Row, bindparam, delete, insert, select, update
 
 from iarnet.errors import Conflict, Unauthorized
+from iarnet.models.access import Principal
 from iarnet.models.user import Credential, CredentialAccess, SigningKey
+from iarnet.store.app_names import require_project
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.interfaces.users import RefreshHashes
@@ -23,9 +25,10 @@ _IS_VALID = _credential.expires_at > bindparam("now")
 _VALID = select(credentials).where(_IS_VALID).order_by(_credential.created_at, _credential.id)
 _ACCESS = (
     select(credentials, users.c.groups, _key.id.label("key_id"), _key.retired_at)
-    .select_from(credentials.join(users).outerjoin(signing_keys, _key.id == bindparam("key")))
-    .where(_credential.id == bindparam("credential"), _IS_VALID, ~users.c.disabled)
+    .select_from(credentials.outerjoin(users).outerjoin(signing_keys, _key.id == bindparam("key")))
+    .where(_credential.id == bindparam("credential"), _IS_VALID, users.c.disabled.is_not(True))
 )
+_WITHOUT_USER = select(credentials).where(_credential.user.is_(None))
 _KEY_IDS = select(_key.id)
 _CURRENT_KEY = _KEY_IDS.where(_key.retired_at.is_(None))
 
@@ -56,7 +59,10 @@ class SqlCredentialRepository:
         def work(connection: Connection) -> None:
             if created_with and not self._select(connection, id=created_with):
                 raise Unauthorized("The session has ended.", where="Authorization", hint="Sign in again.")
-            require_user_row(connection, token.user)
+            if token.user:
+                require_user_row(connection, token.user)
+            else:
+                require_project(connection, _get_project(token))
             if len(self._select(connection, user=token.user, kind="api-token")) >= MAX_API_TOKENS_PER_USER:
                 message = f"{token.user} already has {MAX_API_TOKENS_PER_USER} API tokens."
                 raise Conflict(message, where=token.user, hint="Revoke some with `iarnet admin tokens rm`.")
@@ -92,16 +98,20 @@ class SqlCredentialRepository:
         def work(connection: Connection) -> CredentialAccess | None:
             if (row := connection.execute(_ACCESS, parameters).first()) is None:
                 return None
+            credential = _row_to_credential(row)
+            if not credential.user:
+                holder = Principal(name=f"token:{row.id}", projects={_get_project(credential): {"model.call"}})
+                return CredentialAccess(credential, row.secret_hash, (), holder, None)
             key = SigningKey(row.key_id, row.retired_at) if row.key_id else None
             principal = read_principal(connection, row.user, row.groups)
-            return CredentialAccess(_row_to_credential(row), row.secret_hash, row.groups, principal, key)
+            return CredentialAccess(credential, row.secret_hash, row.groups, principal, key)
 
         return await self._database.read(work)
 
     async def list_api_tokens(self, user: str | None) -> list[Credential]:
         """Read the API tokens that have not expired."""
-        rows = await self._database.read(lambda connection: self._select(connection, user=user, kind="api-token"))
-        return [*map(_row_to_credential, rows)]
+        rows = await self._database.read(lambda c: self._select(c, user=user or None, kind="api-token"))
+        return [each for each in map(_row_to_credential, rows) if user in (None, each.user)]
 
     async def delete_api_token(self, token_id: str, user: str | None) -> bool:
         """Delete an API token's row."""
@@ -143,11 +153,24 @@ class SqlCredentialRepository:
         return list(select_rows(connection, _VALID, {"now": self._clock()}, **columns))
 
     def _insert(self, connection: Connection, credential: Credential, **hashes: str) -> None:
-        is_expired = _credential.expires_at <= self._clock()
-        connection.execute(delete(credentials).where(_credential.user == credential.user, is_expired))
-        connection.execute(insert(credentials), dict(credential) | hashes)
+        user, is_expired = credential.user or None, _credential.expires_at <= self._clock()
+        connection.execute(delete(credentials).where(_credential.user == user, is_expired))
+        connection.execute(insert(credentials), dict(credential) | {"user": user} | hashes)
+
+
+def delete_project_tokens(connection: Connection, project: str) -> None:
+    """Delete the tokens that belong to a project, so that they are not valid in a later one of the same name."""
+    for row in connection.execute(_WITHOUT_USER).all():
+        if project in row.scope.projects:
+            delete_rows(connection, credentials, id=row.id)
+
+
+def _get_project(token: Credential) -> str:
+    assert token.scope
+    assert token.scope.projects
+    return token.scope.projects[0]
 
 
 def _row_to_credential(row: Row[Any]) -> Credential:
-    columns = row._mapping
+    columns = {**row._mapping, "user": row.user or ""}
     return Credential(**{name: columns[name] for name in Credential.model_fields})

@@ -15,6 +15,7 @@ from iarnet.store import tables
 from iarnet.store.alert_receivers import delete_project_alerts
 from iarnet.store.app_names import claim_app_name, filter_by_project, is_name_in_use, release_app_name
 from iarnet.store.base import Clock
+from iarnet.store.credentials import delete_project_tokens
 from iarnet.store.database import Database
 from iarnet.store.metering import retire_project_usage
 from iarnet.store.secrets import has_secret_prefix
@@ -146,6 +147,7 @@ def _delete(connection: Connection, name: str) -> None:
             raise _not_empty_error(name, f"the application {app}, or its volumes or saved files", "iarnet apps")
         release_app_name(connection, app)
     delete_project_alerts(connection, name)
+    delete_project_tokens(connection, name)
     retire_project_usage(connection, name)
     delete_rows(connection, tables.role_bindings, project=name)
     delete_rows(connection, tables.projects, name=name)

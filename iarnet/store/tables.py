@@ -549,6 +549,19 @@ monthly_spend = Table(
     Column("amount", Text, nullable=False),
 )
 
+# Each process is a `writer` with rows of its own. `sequence` numbers the batch that it last added to the row.
+token_usage = Table(
+    "token_usage",
+    metadata,
+    Column("id", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
+    Column("hour_ms", BigInteger, nullable=False, index=True),
+    *(Column(name, Text, nullable=False) for name in ("project", "model", "owner", "member", "writer")),
+    *(
+        Column(name, BigInteger, nullable=False)
+        for name in ("sequence", "requests", "estimated_requests", "prompt_tokens", "completion_tokens")
+    ),
+)
+
 lent_record_numbers = Table(
     "lent_record_numbers",
     metadata,
@@ -1023,7 +1036,7 @@ credentials = Table(
     "credentials",
     metadata,
     Column("id", Text, primary_key=True),
-    Column("user", Text, ForeignKey("users.name", ondelete="CASCADE"), nullable=False, index=True),
+    Column("user", Text, ForeignKey("users.name", ondelete="CASCADE"), index=True),
     Column("kind", Text, nullable=False),
     Column("secret_hash", Text, nullable=False),
     Column("family_hash", Text),

@@ -1,14 +1,17 @@
-"""Creates the scoped, expiring tokens with which programs act for a user."""
+"""Creates the scoped, expiring tokens with which programs act for a user, or call models for a project."""
 
+from collections.abc import Sequence
 from datetime import timedelta
 
 from iarnet.access.identity.opaque_tokens import ApiToken, generate_id, generate_secret, hash_secret
 from iarnet.access.identity.verifier import SESSION_ONLY_ACTIONS, UserPrincipal
 from iarnet.errors import InvalidInput
-from iarnet.models.access import Principal
+from iarnet.models.access import LOCAL_ADMINISTRATOR, Action, Principal
 from iarnet.models.project import project_not_found_error
 from iarnet.models.user import Credential, TokenScope
 from iarnet.store.base import Clock, Store
+
+_UNLIMITED_LIFETIME_S = 100 * 365 * 86400
 
 
 async def create_api_token(
@@ -23,16 +26,20 @@ async def create_api_token(
 ) -> tuple[Credential, str]:
     """Store a token for `owner`, and return its record and its value. The caller must be allowed to act for it.
 
+    With an empty `owner`, the token belongs to its project, and the scope must name models.
+
     Raises:
         NotFound: The owner does not exist, or a project is missing or foreign.
         InvalidInput: The scope names an action that the token would not have.
     """
-    user = await store.users.get(owner)
+    assert owner or scope.models
+    user = await store.users.get(owner) if owner else None
     for project in scope.projects or ():
         if not caller.can_see(project):
             raise project_not_found_error(project)
         await store.projects.get(project)
-    _check_actions(scope, await store.role_bindings.load_principal(user.name, user.groups))
+    if user:
+        _check_actions(scope, await store.role_bindings.load_principal(user.name, user.groups))
     token, now = ApiToken(generate_id(), generate_secret()), clock()
     record = Credential(
         id=token.id,
@@ -48,12 +55,33 @@ async def create_api_token(
     return record, token.format()
 
 
+async def create_model_key(
+    store: Store,
+    clock: Clock,
+    *,
+    project: str,
+    models: Sequence[str],
+    description: str,
+    lifetime_s: float = _UNLIMITED_LIFETIME_S,
+) -> tuple[Credential, str]:
+    """Store a token without a user that can only call models in a project, and return its record and its value.
+
+    `store.credentials.delete_api_token(record.id, None)` revokes it. Raises `NotFound` for a missing project.
+    """
+    scope = TokenScope(projects=(project,), models=tuple(models))
+    return await create_api_token(
+        store, clock, LOCAL_ADMINISTRATOR, owner="", scope=scope, description=description, lifetime_s=lifetime_s
+    )
+
+
 def _check_actions(scope: TokenScope, owner: Principal) -> None:
     granted = scope.narrow(owner)
-    for action in scope.actions:
+    named: tuple[Action, ...] = ("model.call",) if scope.models else scope.actions
+    for action in named:
         if action in SESSION_ONLY_ACTIONS:
             hint = "Leave it out, and sign in to do that."
             raise InvalidInput(f"An API token cannot have the permission {action}.", where="scope", hint=hint)
         if granted.list_projects(action) == frozenset():
-            hint = "Leave it out. A token never has more permissions than its owner."
+            step = "Give the owner the role deployer in the project" if scope.models else "Leave it out"
+            hint = f"{step}. A token never has more permissions than its owner."
             raise InvalidInput(f"{owner.name} lacks the permission {action} in this scope.", where="scope", hint=hint)

@@ -29,7 +29,7 @@ _API_TOKEN_ACTIONS = frozenset(ACTION_RULES) - SESSION_ONLY_ACTIONS
 
 
 class UserPrincipal(Principal):
-    """A user, as identified by one credential.
+    """A user, as identified by one credential, or the holder of a token that belongs to a project.
 
     Attributes:
         key_id: The key that signed the access token; None for an API token.
@@ -127,12 +127,14 @@ class CredentialVerifier:
         granted = access.principal
         own_account: set[Action] = {"account.read", "account.manage"}
         if scope := access.credential.scope:
-            granted, own_account = scope.narrow(granted).restrict(_API_TOKEN_ACTIONS), {"account.read"}
+            granted = scope.narrow(granted).restrict(_API_TOKEN_ACTIONS)
+            own_account = set() if scope.models else {"account.read"}
         # Validation would check each action of each project again.
         return UserPrincipal.model_construct(
             name=granted.name,
             actions=granted.actions | own_account,
             projects=granted.projects,
+            models=frozenset(scope.models) if scope and scope.models else None,
             credential=access.credential,
             groups=access.groups,
             key_id=key_id,

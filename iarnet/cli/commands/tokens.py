@@ -35,6 +35,9 @@ def create_token(
     actions: Annotated[
         list[str] | None, typer.Option("--action", metavar="NAME", help="Allow this action. Repeatable.")
     ] = None,
+    models: Annotated[
+        list[str] | None, typer.Option("--model", metavar="NAME", help="Allow only calls of this model. Repeatable.")
+    ] = None,
     all_projects: Annotated[bool, typer.Option("--all-projects", help="Do not limit it to one project.")] = False,
     ttl: Annotated[str, typer.Option(metavar="DURATION", help="Its lifetime, up to 366d.")] = "30d",
     user: Annotated[str | None, typer.Option(metavar="NAME", help="Its owner. Defaults to you.")] = None,
@@ -42,9 +45,12 @@ def create_token(
     """Create an API token, and print it once.
 
     It is limited to the selected project, and never has more permissions than its owner. Without --role and --action,
-    it has all of them.
+    it has all of them. With --model, it is an API key for those models, and can do nothing else.
     """
     session = get_session(ctx)
+    if models and (role or actions or all_projects):
+        hint = "Omit --role, --action and --all-projects."
+        raise InvalidInput("A token for models can only call them, in one project.", where="--model", hint=hint)
     project = None if all_projects else session.client.project
     if (all_projects and session.project) or not (all_projects or project):
         hint = "Pass either --project NAME or --all-projects."
@@ -53,7 +59,12 @@ def create_token(
         lifetime_s = round(parse_duration(ttl))
     except ValueError as error:
         raise InvalidInput(f"--ttl {error}.", where="--ttl", hint="For example, use 90d.") from None
-    scope = {"projects": [project] if project else None, "role": role, "actions": actions or []}
+    scope = {
+        "projects": [project] if project else None,
+        "role": role,
+        "actions": actions or [],
+        "models": models or [],
+    }
     body = {"description": description, "scope": scope, "lifetime_s": lifetime_s, "user": user}
     created = session.client.post("tokens", body=body)
     if session.output.json:
@@ -98,12 +109,12 @@ COMMANDS: dict[str, Command] = {
 
 
 def _format_token(token: schemas.Credential) -> tuple[str, ...]:
-    scope = token["scope"] or schemas.TokenScope(projects=None, role=None, actions=[])
+    scope = token["scope"] or schemas.TokenScope(projects=None, role=None, actions=[], models=[])
     projects, limits = (
         ", ".join(scope["projects"] or ["all"]),
-        ", ".join(filter(None, (scope["role"], *scope["actions"]))),
+        ", ".join(filter(None, (scope["role"], *scope["actions"], *(f"model {name}" for name in scope["models"])))),
     )
-    return token["id"], token["user"], token["description"], projects, limits or "-", _format_expiry(token)
+    return token["id"], token["user"] or "-", token["description"], projects, limits or "-", _format_expiry(token)
 
 
 def _format_expiry(token: schemas.Credential) -> str:

@@ -86,7 +86,7 @@ class CredentialRepository(Protocol):
         """Store an API token. `created_with` is the ID of the caller's session, if it has one.
 
         Raises:
-            NotFound: The user does not exist.
+            NotFound: The user does not exist, or for a token without one, its project.
             Unauthorized: The caller's session has ended.
             Conflict: The user has too many tokens.
         """
@@ -106,7 +106,7 @@ class CredentialRepository(Protocol):
         ...
 
     async def list_api_tokens(self, user: str | None) -> list[Credential]:
-        """Return the API tokens of one user or of all, oldest first."""
+        """Return the API tokens of one user, with "" those without a user, or with None all, oldest first."""
         ...
 
     async def delete_api_token(self, token_id: str, user: str | None) -> bool:

@@ -6,6 +6,7 @@ import httpx
 import pytest
 
 from api.context import ApiContext
+from iarnet.access.identity.api_tokens import create_model_key
 from tests.support.users import PASSWORD, add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
 
@@ -110,3 +111,48 @@ async def test_service_account_token_is_suspended_with_its_user(api: httpx.Async
         assert await is_accepted(api, token) != disabled
     await api.post("/api/v1/users/robot/revoke", headers=ADMIN)
     assert not await is_accepted(api, token)
+
+
+FOR_MODELS = {"projects": ["vision"], "models": ["org/small"]}
+
+
+async def test_token_for_models_can_do_nothing_else(api: httpx.AsyncClient, context: ApiContext) -> None:
+    await context.store.projects.create("vision")
+    for creator in (await add_user(context, "root", "administrator", None), context.token):
+        created = (await create_token(api, creator, FOR_MODELS)).json()
+        token = created.pop("token")
+        assert (await api.get("/api/v1/tokens", headers=bearer(creator))).json() == {"tokens": [created]}
+        principal = await context.identity.verifier.authenticate(token)
+        assert principal
+        assert (principal.actions, principal.projects) == (set(), {"vision": {"model.call"}})
+        assert [principal.may_call_model(name) for name in ("org/small", "org/large")] == [True, False]
+        for path in ("/api/auth/me", "/api/v1/tokens", "/api/v1/apps", "/api/v1/models", "/metrics", "/openapi.json"):
+            assert (await api.get(path, headers=bearer(token))).status_code == 403, path
+        assert (await api.post("/graphql", json={"query": "{__typename}"}, headers=bearer(token))).status_code == 403
+        assert (await create_token(api, token, FOR_MODELS)).status_code == 403
+
+
+async def test_token_for_models_needs_one_project_and_an_owner_who_may_call(
+    api: httpx.AsyncClient, context: ApiContext, ada: str
+) -> None:
+    for extra in ({"projects": None}, {"projects": ["vision", "speech"]}, {"role": "viewer"}):
+        assert "limited to models" in (await create_token(api, ada, FOR_MODELS | extra)).text
+    token = (await create_token(api, ada, FOR_MODELS)).json()["token"]
+    await add_user(context, "ada", "viewer", "vision")
+    principal = await context.identity.verifier.authenticate(token)
+    assert principal
+    assert not principal.is_allowed("model.call", "vision")
+    assert (await create_token(api, ada, FOR_MODELS)).status_code == 400
+
+
+async def test_model_key_ends_with_its_project(context: ApiContext) -> None:
+    store, verifier = context.store, context.identity.verifier
+    await store.projects.create("vision")
+    keys = [
+        (await create_model_key(store, context.clock, project=project, models=["small"], description="shop"))[1]
+        for project in ("vision", "default")
+    ]
+    assert all([await verifier.authenticate(key) for key in keys])
+    await store.projects.delete("vision")
+    await store.projects.create("vision")
+    assert [bool(await verifier.authenticate(key)) for key in keys] == [False, True]

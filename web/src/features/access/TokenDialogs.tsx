@@ -22,13 +22,19 @@ export function CreateTokenDialog({ onCreated, onClose }: { onCreated: (value: s
   const [description, setDescription] = useState("");
   const [chosenOwner, setOwner] = useState<string>();
   const [chosenProject, setProject] = useState(selectedProject.get());
-  const [role, setRole] = useState<Role | "">("");
+  const [chosenRole, setRole] = useState<Role | "">("");
+  const [modelNames, setModelNames] = useState("");
+  const models = modelNames.split(",").flatMap((name) => name.trim() || []);
+  const isForModels = models.length > 0;
   const [days, setDays] = useState("30");
-  // The node's own token is not a user, so it can create tokens only for others.
-  const user = chosenOwner ?? (who?.credential === "node" ? owners[0] : who?.name);
-  const project = chosenProject ?? projects[0] ?? "default";
+  // The node's own token is not a user, so it can create tokens only for others, or for models.
+  const isNode = who?.credential === "node";
+  const needsOwner = !(isNode && isForModels);
+  const user = chosenOwner || (needsOwner ? (isNode ? owners[0] : who?.name) : undefined);
+  const project = (isForModels ? chosenProject || undefined : chosenProject) ?? projects[0] ?? "default";
+  const role = isForModels ? "" : chosenRole;
   async function create() {
-    const scope = { projects: project ? [project] : null, role: role || null };
+    const scope = { projects: project ? [project] : null, role: role || null, models };
     const body = { description, scope, user, lifetime_s: Number(days) * DAY_S };
     onCreated((await unwrap(api.POST("/api/v1/tokens", { body }))).token);
     await reloadAccess("tokens");
@@ -41,23 +47,25 @@ export function CreateTokenDialog({ onCreated, onClose }: { onCreated: (value: s
       title={t("tokens.create")}
       description={t("tokens.effect")}
       confirmLabel={t("tokens.createLabel")}
-      disabled={!user}
+      disabled={needsOwner && !user}
       cli={[
         ...["admin", "tokens", "create", description, "--ttl", `${days}d`],
         ...(project ? ["--project", project] : ["--all-projects"]),
         ...option("--role", role || undefined),
+        ...models.flatMap((name) => ["--model", name]),
         ...option("--user", user === who?.name ? undefined : user),
       ]}
       onConfirm={create}
     >
-      {!user && users.isSuccess && <Alert tone="warning" title={t("tokens.needsUser")} />}
+      {needsOwner && !user && users.isSuccess && <Alert tone="warning" title={t("tokens.needsUser")} />}
       <Field label={t("tokens.about")}>
         <Input required maxLength={200} value={description} onChange={(event) => setDescription(event.target.value)} />
       </Field>
       <div className="grid gap-4 sm:grid-cols-2">
         {owners.length > 0 && (
           <Field label={t("tokens.owner")}>
-            <Select value={user} onChange={(event) => setOwner(event.target.value)}>
+            <Select value={user ?? ""} onChange={(event) => setOwner(event.target.value)}>
+              {!needsOwner && <option value="">{t("tokens.noOwner")}</option>}
               {owners.map((name) => (
                 <option key={name}>{name}</option>
               ))}
@@ -69,11 +77,11 @@ export function CreateTokenDialog({ onCreated, onClose }: { onCreated: (value: s
             {projects.map((name) => (
               <option key={name}>{name}</option>
             ))}
-            <option value="">{t("allProjects")}</option>
+            {!isForModels && <option value="">{t("allProjects")}</option>}
           </Select>
         </Field>
         <Field label={t("tokens.limit")}>
-          <Select value={role} onChange={(event) => setRole(event.target.value as Role | "")}>
+          <Select value={role} disabled={isForModels} onChange={(event) => setRole(event.target.value as Role | "")}>
             <option value="">{t("tokens.ownerRights")}</option>
             {ROLES.map((name) => (
               <option key={name} value={name}>
@@ -93,6 +101,9 @@ export function CreateTokenDialog({ onCreated, onClose }: { onCreated: (value: s
           />
         </Field>
       </div>
+      <Field label={t("tokens.models")} hint={t("tokens.modelsHint")}>
+        <Input value={modelNames} onChange={(event) => setModelNames(event.target.value)} />
+      </Field>
     </ConfirmDialog>
   );
 }

@@ -76,14 +76,15 @@ function TokenRow({ token, onRevoke }: { token: Token; onRevoke: () => void }) {
   const t = useT();
   const language = useLanguage();
   const { scope } = token;
-  const limits = [scope?.role && t(`roleNames.${scope.role}`), ...(scope?.actions ?? [])].filter(Boolean);
+  const models = (scope?.models ?? []).map((name) => t("tokens.model", { name }));
+  const limits = [scope?.role && t(`roleNames.${scope.role}`), ...(scope?.actions ?? []), ...models].filter(Boolean);
   return (
     <tr>
       <Td className="wrap-anywhere">
         <p className="font-medium">{token.description}</p>
         <code className="text-xs text-muted">{token.id}</code>
       </Td>
-      <Td className="wrap-anywhere">{token.user}</Td>
+      <Td className="wrap-anywhere">{token.user || t("tokens.noOwner")}</Td>
       <Td className="wrap-anywhere">
         {scope?.projects?.join(", ") ?? t("allProjects")}
         <p className="text-xs text-muted">{limits.join(", ") || t("tokens.ownerRights")}</p>
