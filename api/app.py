@@ -23,6 +23,7 @@ from api.middleware.body_limit import MAX_PUBLIC_BODY_BYTES, BodyLimitMiddleware
 from api.middleware.client_version import ClientVersionMiddleware
 from api.middleware.forwarded_requests import ForwardingMiddleware, serve_forwarded_request
 from api.middleware.idempotency import IdempotencyMiddleware
+from api.middleware.openai_conventions import OpenAiConventionsMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.middleware.stream_revocation import StreamRevocationMiddleware
 from api.openapi import swagger_ui
@@ -73,6 +74,7 @@ from api.routes import (
     node,
     node_backups,
     node_log,
+    openai,
     overrides,
     peers,
     placements,
@@ -203,6 +205,8 @@ def _create_compat_alias(router: APIRouter) -> APIRouter:
 
 _GATEWAY_ROUTERS = (endpoints.router, traffic_routes.router, domains.router)
 ROUTERS = (
+    # First, because routes are matched in order, and the time to the first token counts.
+    openai.router,
     *(health.router, metrics.router, resource.router, application.router, nodes.router),
     deploy.router,
     compat_tasks.router,
@@ -277,6 +281,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
         openapi_url=None,
         redirect_slashes=False,
         middleware=[
+            Middleware(OpenAiConventionsMiddleware),
             Middleware(AuditMiddleware),
             Middleware(RequestLogMiddleware),
             Middleware(ConsoleMiddleware, allowed_hosts=context.allowed_hosts),
@@ -292,7 +297,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
             Middleware(
                 BodyLimitMiddleware,
                 path_limits=public_limits | task_files.BODY_LIMITS | uploads.BODY_LIMITS | push.BODY_LIMITS,
-                route_limits=volume_files.BODY_LIMITS,
+                route_limits=volume_files.BODY_LIMITS | openai.BODY_LIMITS,
             ),
             Middleware(ForwardingMiddleware, routes=routes),
             Middleware(IdempotencyMiddleware, routes=routes),

@@ -17,10 +17,11 @@ from iarnet.secrets.base import split_secret_name
 SCOPE_KEY = "iarnet.audit"
 LOGIN_ACTION = "auth.login"
 _DENIAL_CODES = frozenset(kind.__name__ for kind in (Unauthorized, Forbidden, TooManyRequests))
-UNRECORDED_ACTIONS = frozenset({"account.read", "placement.simulate", "service.renew"})
+UNRECORDED_ACTIONS = frozenset({"account.read", "model.call", "placement.simulate", "service.renew"})
 """These need POST, but change nothing or only an expiry time, and tools repeat them often.
 
-`account.read` admits a GraphQL request, whose mutations are recorded as the REST requests that they send.
+`account.read` admits a GraphQL request, whose mutations are recorded as the REST requests that they send. Calls of
+models are metered instead.
 """
 
 log = structlog.get_logger("api")

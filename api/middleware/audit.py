@@ -22,7 +22,7 @@ _MAX_PARSED_BYTES = 1024 * 1024
 
 @dataclass(frozen=True)
 class AuditMiddleware:
-    """ASGI middleware that creates each request's `RequestAudit` and finishes it. It must be the outermost."""
+    """ASGI middleware that creates each request's `RequestAudit` and finishes it. It must see every request."""
 
     app: ASGIApp
 

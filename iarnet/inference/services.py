@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from iarnet.inference.replicas import ReplicaPool
+from iarnet.inference.router import ModelRouter
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -10,3 +11,4 @@ class InferenceServices:
     """One instance per process. Creating it performs no I/O."""
 
     replicas: ReplicaPool
+    router: ModelRouter

@@ -8,5 +8,5 @@ def wire_inference(node: NodeAdapters) -> Wiring:
     """Wire model servers, their checks and the calls of members."""
     return Wiring(
         controllers={"api": []},
-        peer_methods=[],
+        peer_methods=[node.inference.router.register],
     )

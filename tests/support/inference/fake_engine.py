@@ -1,7 +1,8 @@
 """An OpenAI-compatible server for tests of routing, in a process of its own, with only the standard library.
 
 A word is a token. It answers with its label, followed by `max_tokens - 1` numbers (default 3), and waits
-`delay_s` of the request before each token. Like a real engine, it streams `usage` only on request.
+`metadata.delay_s` of the request before each token. Like a real engine, it streams `usage` only on request, and stops
+when the client disconnects. With `metadata.break_after`, it closes the connection after that many tokens.
 
 | path | response |
 |---|---|
@@ -11,10 +12,10 @@ A word is a token. It answers with its label, followed by `max_tokens - 1` numbe
 """
 
 import json
+import select
 import subprocess
 import sys
 import threading
-import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -117,7 +118,7 @@ class _Handler(BaseHTTPRequestHandler):
         length, is_chat = request.get("max_tokens", 4), "messages" in request
         usage = {"prompt_tokens": prompt, "completion_tokens": length, "total_tokens": prompt + length}
         head = {"id": "1", "created": 0, "model": request["model"]}
-        tokens = self._generate(length, request.get("delay_s", 0))
+        tokens = self._generate(length, request.get("metadata", request))
 
         def choose(key: str, text: str, reason: str | None) -> list[dict[str, Any]]:
             content = {key: {"role": "assistant", "content": text}} if is_chat else {"text": text}
@@ -138,9 +139,12 @@ class _Handler(BaseHTTPRequestHandler):
         self._send_event("[DONE]")
         self.wfile.write(b"0\r\n\r\n")
 
-    def _generate(self, length: int, delay_s: float) -> Iterator[str]:
+    def _generate(self, length: int, options: dict[str, Any]) -> Iterator[str]:
+        closing = select.poll()
+        closing.register(self.connection, select.POLLRDHUP)
         for number in range(length):
-            time.sleep(delay_s)
+            if closing.poll(1000 * float(options.get("delay_s", 0))) or number == int(options.get("break_after", -1)):
+                raise ConnectionError
             self.server.count(completion_tokens=1)
             yield f" {number}" if number else self.server.label
 

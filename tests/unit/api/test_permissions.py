@@ -79,7 +79,9 @@ async def test_every_route_denies_a_principal_without_its_permission(guest: http
             for method in route.methods or ():
                 response = await guest.request(method, fill_path(route.path), headers=without(requirement.action))
                 assert response.status_code == 403, f"{method} {route.path}"
-                assert requirement.action in response.json()["detail"]
+                problem = response.json()
+                detail = problem["error"]["message"] if route.path.startswith("/v1/") else problem["detail"]
+                assert requirement.action in detail
 
 
 def test_read_permissions_guard_no_write() -> None:

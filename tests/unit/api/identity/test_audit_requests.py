@@ -72,7 +72,7 @@ async def test_every_change_is_refused_without_its_record(
             response = await api.request(method, fill_path(route.path), headers=ADMIN)
             if (response.status_code, response.json().get("where")) != (503, "audit"):
                 unrecorded.add(list_requirements(route)[0].action)
-    assert unrecorded == {"account.read", "placement.simulate", "service.renew"}
+    assert unrecorded == {"account.read", "model.call", "placement.simulate", "service.renew"}
     # `account.read` only admits a GraphQL request. Its mutations need their own records.
     mutation = 'mutation { stopApplication(app: "shop") { runId } }'
     [error] = (await api.post("/graphql", json={"query": mutation}, headers=ADMIN)).json()["errors"]
