@@ -63,6 +63,11 @@ async def get_inference_services(context: ContextDep) -> InferenceServices:
     return context.inference
 
 
+async def get_model_endpoint(connection: HTTPConnection) -> str:
+    """Return the base URL for OpenAI's clients, at the address under which the caller reaches this node."""
+    return f"{connection.base_url}v1"
+
+
 async def hold_write_lock(request: Request) -> AsyncIterator[None]:
     """Serialize writes that are validated against the result of the previous write."""
     async with request.app.state.write_lock:
@@ -70,6 +75,7 @@ async def hold_write_lock(request: Request) -> AsyncIterator[None]:
 
 
 InferenceDep = Annotated[InferenceServices, Depends(get_inference_services)]
+ModelEndpointDep = Annotated[str, Depends(get_model_endpoint)]
 StarterDep = Annotated[WorkflowStarter, Depends(get_workflow_starter)]
 RunsDep = Annotated[WorkflowRunMonitor, Depends(get_run_monitor)]
 WriteLockDep = Annotated[None, Depends(hold_write_lock, scope="function")]

@@ -7,7 +7,7 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Query, Response
 
 from api.context import ApiContext
-from api.deps import ContextDep
+from api.deps import ContextDep, ModelEndpointDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
@@ -47,6 +47,7 @@ _EXAMPLE = {
 async def request_allocation(
     body: Annotated[ResourceRequest, Body(examples=[_EXAMPLE])],
     context: ContextDep,
+    endpoint: ModelEndpointDep,
     tasks: TasksDep,
     principal: PrincipalDep,
     project: ProjectDep,
@@ -58,13 +59,14 @@ async def request_allocation(
         request_id=body.request_id or key or token_hex(16),
         requester_id=body.requester_id or "",
         task_type=body.task_type,
+        preferred_models=body.required_resources.preferred_models,
         timeout_s=body.timeout_secs,
         duration_s=body.duration_secs,
         waiting_since=context.clock(),
     )
     row = await tasks.submit_allocation(body.to_spec(), terms, principal.name, project)
     response.headers["Location"] = f"{router.prefix}/{row.id}"
-    return (await _describe(context, [row]))[0]
+    return (await _describe(context, endpoint, [row]))[0]
 
 
 @router.get(
@@ -76,6 +78,7 @@ async def request_allocation(
 )
 async def list_allocations(
     context: ContextDep,
+    endpoint: ModelEndpointDep,
     projects: VisibleProjectsDep,
     ended: Annotated[bool, Query(description="Include the allocations that have ended.")] = True,
     limit: Annotated[int, Query(ge=1, le=1000)] = 100,
@@ -84,7 +87,7 @@ async def list_allocations(
     """Return allocations, newest first. Those that have ended are kept for `tasks.retention`."""
     states = () if ended else _UNFINISHED
     rows = await context.store.tasks.list_tasks(states, limit + 1, before, kind="allocation", projects=projects)
-    found = await _describe(context, rows[:limit])
+    found = await _describe(context, endpoint, rows[:limit])
     return AllocationList(allocations=found, next=rows[limit - 1].id if len(rows) > limit else None)
 
 
@@ -98,11 +101,14 @@ async def list_allocations(
 async def get_allocation(
     allocation_id: TaskId,
     context: ContextDep,
+    endpoint: ModelEndpointDep,
     tasks: TasksDep,
     wait_s: Annotated[float, Query(ge=0, le=_MAX_WAIT_S, description="Wait this long while it is pending.")] = 0,
 ) -> ResourceAllocation:
     """Return an allocation with its node, status and expiry."""
-    return (await _describe(context, [await tasks.allocations.wait_while_pending(allocation_id, wait_s)]))[0]
+    return (await _describe(context, endpoint, [await tasks.allocations.wait_while_pending(allocation_id, wait_s)]))[
+        0
+    ]
 
 
 @router.post(
@@ -116,10 +122,11 @@ async def renew_allocation(
     allocation_id: TaskId,
     body: Annotated[RenewAllocationBody, Body(examples=[{"duration_secs": 7200}])],
     context: ContextDep,
+    endpoint: ModelEndpointDep,
     tasks: TasksDep,
 ) -> ResourceAllocation:
     """Set the expiry of an active allocation. A peer grants at most its `sharing.max_allocation_s` at a time."""
-    return (await _describe(context, [await tasks.allocations.renew(allocation_id, body.duration_secs)]))[0]
+    return (await _describe(context, endpoint, [await tasks.allocations.renew(allocation_id, body.duration_secs)]))[0]
 
 
 @router.post(
@@ -129,13 +136,19 @@ async def renew_allocation(
     responses=error_responses(NotFound, Conflict),
     dependencies=[require("task.manage", "task")],
 )
-async def release_allocation(allocation_id: TaskId, context: ContextDep, tasks: TasksDep) -> ResourceAllocation:
+async def release_allocation(
+    allocation_id: TaskId, context: ContextDep, endpoint: ModelEndpointDep, tasks: TasksDep
+) -> ResourceAllocation:
     """Give the capacity back, and wait up to 20 s for that. Running members continue, and waiting ones fail."""
-    return (await _describe(context, [await tasks.release_allocation(allocation_id)]))[0]
+    return (await _describe(context, endpoint, [await tasks.release_allocation(allocation_id)]))[0]
 
 
-async def _describe(context: ApiContext, rows: Sequence[Task]) -> list[ResourceAllocation]:
+async def _describe(context: ApiContext, endpoint: str, rows: Sequence[Task]) -> list[ResourceAllocation]:
     providers = {state.info.id: state.info for state in await context.store.providers.list_states()}
     members = [task for task in await context.store.tasks.list_tasks(_UNFINISHED) if task.spec.allocation]
     own, now = (context.membership.node_id if context.membership else "", context.node), context.clock()
-    return [describe_allocation(row, providers, members, own=own, now=now) for row in rows]
+    replicas = context.inference.catalog.list_known_replicas() if context.inference else []
+    return [
+        describe_allocation(row, providers, members, own=own, now=now, replicas=replicas, endpoint=endpoint)
+        for row in rows
+    ]

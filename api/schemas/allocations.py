@@ -6,10 +6,12 @@ from typing import Annotated, Literal, Self
 
 from pydantic import Field, StringConstraints, ValidationError, field_validator, model_validator
 
+from iarnet.inference.catalog import select_preferred_replica
 from iarnet.models.allocation import ALLOCATION_IMAGE, MAX_ALLOCATION_S
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import DeviceCounts, DeviceGrant, DeviceNeeds, ModelName, is_grantable_amount
+from iarnet.models.inference import ModelReplica
 from iarnet.models.project import ProjectName
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB
@@ -34,7 +36,7 @@ class ResourceRequirements(Value):
         gpu_memory_mb: The least memory of each GPU.
         gpu_models: Each GPU must be of one of these models.
         devices: The number of devices of each other kind.
-        preferred_models: Prefer the nodes that list these AI models in `agent.supported_models`.
+        preferred_models: Prefer the nodes on which these AI models answer, and return one of them as `model`.
     """
 
     cpu_cores: Annotated[float, Field(ge=0.01, le=2**20), STRICT_NUMBER] | None = None
@@ -129,6 +131,19 @@ class AllocatedResources(Value):
     devices: tuple[DeviceGrant, ...]
 
 
+class AllocatedModel(Value):
+    """A preferred AI model that answers now.
+
+    Attributes:
+        node: A node that has a ready replica: that of the allocation, if possible.
+        endpoint: The base URL at which this node takes requests for it.
+    """
+
+    name: ModelName
+    node: str
+    endpoint: str = Field(examples=["http://localhost:8083/v1"])
+
+
 class ResourceAllocation(Value):
     """Capacity that is held without an instance.
 
@@ -138,6 +153,8 @@ class ResourceAllocation(Value):
         message: Why it waits, or what currently hinders it.
         error: Why no capacity was found.
         placement: As requested, with the preferred models added to `data`.
+        model: Null without `preferred_models`, after the end, or if none of them answers.
+        model_message: Why none of the preferred models was found, with the next step.
         members: The IDs of the unfinished tasks and claims that name it.
         expires_at: Null until it is first assigned.
     """
@@ -158,6 +175,8 @@ class ResourceAllocation(Value):
     provider_id: str
     allocated_resources: AllocatedResources
     placement: PlacementConstraints
+    model: AllocatedModel | None
+    model_message: str
     members: tuple[str, ...]
     timeout_secs: float
     duration_secs: float
@@ -181,11 +200,18 @@ def describe_allocation(
     *,
     own: tuple[str, str],
     now: datetime,
+    replicas: Sequence[ModelReplica],
+    endpoint: str,
 ) -> ResourceAllocation:
-    """Return the view of a row. `providers` is by ID, and `own` has this node's ID and name."""
+    """Return the view of a row. `providers` is by ID, and `own` has this node's ID and name.
+
+    The preferred models are looked up in `replicas`, and are called at `endpoint`.
+    """
     terms, resources, status = get_terms(row), row.spec.resources, derive_status(row, now)
     attempt = row.attempts[-1] if row.attempts and row.attempts[-1].outcome != "lost" else None
     info = providers.get(attempt.provider_id) if attempt else None
+    preferred = terms.preferred_models if status in ("pending", "active") else ()
+    replica = select_preferred_replica(replicas, preferred, info.node_name if info else "")
     return ResourceAllocation(
         allocation_id=row.id,
         project=row.project,
@@ -209,6 +235,8 @@ def describe_allocation(
             devices=attempt.devices if attempt else (),
         ),
         placement=row.spec.placement,
+        model=AllocatedModel(name=replica.model, node=replica.node, endpoint=endpoint) if replica else None,
+        model_message=_explain_missing_model(replicas, preferred) if preferred and not replica else "",
         members=tuple(task.id for task in reversed(unfinished) if task.spec.allocation == row.id),
         timeout_secs=terms.timeout_s,
         duration_secs=terms.duration_s,
@@ -217,3 +245,9 @@ def describe_allocation(
         expires_at=terms.expires_at,
         ended_at=row.finished_at or (terms.expires_at if status == "expired" else None),
     )
+
+
+def _explain_missing_model(replicas: Sequence[ModelReplica], preferred: Sequence[str]) -> str:
+    reasons = (f"{each.model} is {each.status}. {each.message}" for each in replicas if each.model in preferred)
+    reason = next(reasons, "List models with `iarnet models ls`.")
+    return f"No ready replica of {' or '.join(preferred)} was found. {reason}"

@@ -490,6 +490,8 @@ def _load_models() -> Command:
         "Serve AI models, and list those of the network.",
         {
             "ls": models.list_models,
+            "show": models.show_model,
+            "attach": models.attach_server,
         },
     )
 

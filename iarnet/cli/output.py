@@ -17,6 +17,8 @@ _STATUS_STYLES = {
     "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "alive", "ok", "ready", "promoted"),
     "bold red": ("failed", "fail", "unhealthy", "unreachable", "dead", "revoked", "denied", "timed_out", "lost"),
     "yellow": (
+        "failing",
+        "untrusted",
         "not released",
         "running, with problems",
         "degraded",

@@ -29,5 +29,5 @@ class AgentSettings(Value):
         default="dc1", pattern=_LOCATION_PATTERN, description="datacenter that this node advertises"
     )
     supported_models: SupportedModels = Field(
-        default=(), description="names of the AI models that this node can serve, which it advertises"
+        default=(), description="AI models that members may call; empty means all that answer"
     )

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from iarnet.inference.catalog import ModelCatalog
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
 
@@ -12,3 +13,4 @@ class InferenceServices:
 
     replicas: ReplicaPool
     router: ModelRouter
+    catalog: ModelCatalog

@@ -26,6 +26,7 @@ class AllocationTerms(Value):
     request_id: str
     requester_id: str = ""
     task_type: str = ""
+    preferred_models: tuple[str, ...] = ()
     timeout_s: float
     duration_s: float
     waiting_since: Timestamp

@@ -117,7 +117,7 @@ class DeviceGrant(Value):
 Devices = Annotated[tuple[Device, ...], Field(max_length=MAX_DEVICES)]
 DeviceGrants = Annotated[tuple[DeviceGrant, ...], Field(max_length=MAX_DEVICES)]
 SupportedModels = Annotated[tuple[ModelName, ...], Field(max_length=MAX_SUPPORTED_MODELS)]
-"""The names of the AI models that a node can serve."""
+"""The names of the AI models that a node offers to its network."""
 
 NO_DEVICE_NEEDS = DeviceNeeds()
 

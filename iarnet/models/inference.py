@@ -8,6 +8,9 @@ from iarnet.models.base import Value
 from iarnet.models.devices import ModelName
 from iarnet.models.project import DEFAULT_PROJECT
 
+MAX_SERVER_MODELS = 256
+"""The most models that an attached server may list."""
+
 InferenceRoute = Literal["chat/completions", "completions", "embeddings"]
 """The paths below `/v1/` that are forwarded to an engine."""
 
@@ -52,3 +55,8 @@ class TokenUsage(Value):
     prompt_tokens: int = Field(default=0, ge=0)
     completion_tokens: int = Field(default=0, ge=0)
     is_estimated: bool = False
+
+
+def describe_distrust(node: str) -> str:
+    """Return the message of an `untrusted` replica on a node."""
+    return f"Prompts go only to trusted nodes. To trust {node}, run `iarnet network trust add {node}`."

@@ -14,15 +14,24 @@ from iarnet.models.quantity import format_size
 ManagedKind = Literal["template", "external", "capacity", "plugin"]
 """What stands behind a resource: an application of the same name, a URL, an allocation, or a plugin's code."""
 
+ATTACHED_SERVER_TYPE = "openai"
+"""The type of an external resource that is a model server. Its password is its API key."""
+
 ResourceConfig = dict[str, bool | int | float | str]
 _PlacementName = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x20\x7f,]{1,255}$")]
 
 
 class ResourceHealth(Value):
-    """The latest result of the health check of an external resource or a plugin's, and when it first had it."""
+    """The latest result of the health check of an external resource, a plugin's or a model server.
+
+    Attributes:
+        models: The AI models that an attached model server last listed.
+        since: When it first had this result.
+    """
 
     is_healthy: bool
     message: str = ""
+    models: tuple[str, ...] = ()
     since: Timestamp
 
 
@@ -91,6 +100,11 @@ class ManagedResource(Value):
     preparation: ModelPreparation | None = None
     actor: str = SYSTEM_ACTOR
     created_at: Timestamp
+
+    @property
+    def is_attached_server(self) -> bool:
+        """Whether it is a model server that runs outside IARNet."""
+        return self.kind == "external" and self.type == ATTACHED_SERVER_TYPE
 
     @property
     def password_secret(self) -> str | None:

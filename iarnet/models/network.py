@@ -75,7 +75,8 @@ class NodeInfo(Value):
     """The description that a node advertises.
 
     `address` is the `host:port` of its peer service, or empty if it accepts no connections. `join_address` is the
-    `host:port` at which an admin node issues certificates. A node without remote access advertises no providers.
+    `host:port` at which an admin node issues certificates. A node without remote access advertises no providers
+    and no `supported_models`, which are the AI models that have a ready replica and are offered to members.
     `ca_id` names the CA of a member's certificate, and `recovery_key_id` the key that it lets rotate that CA.
     """
 

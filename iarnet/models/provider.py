@@ -150,7 +150,7 @@ class ProviderInfo(Value):
         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
         is_cordoned_by_owner: For a peer's provider, whether its owner has cordoned it.
         is_revoked: For a peer's provider, whether that peer was revoked. The provider is then unreachable for good.
-        supported_models: The AI models that its node can serve, from `agent.supported_models`.
+        supported_models: The AI models that have a ready replica on its node.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")

@@ -53,6 +53,7 @@ class ProviderMonitor:
     node's own label are watched through another provider. `sum_machine_usage` returns `own_usage` of the other
     providers on its machine, which is not foreign either. `secrets` redacts the log lines of a problem.
     `request_healing` is called with each degraded or changing application after an outage that was not published.
+    `list_models` returns the AI models that answer on this node, which are stored with its own providers.
 
     Attributes:
         own_usage: What the managed instances of this provider used at the last measurement.
@@ -72,7 +73,9 @@ class ProviderMonitor:
         sum_machine_usage: Callable[[], Resources] = Resources,
         secrets: SecretStore | None = None,
         request_healing: Callable[[str], Awaitable[None]] | None = None,
+        list_models: Callable[[], Sequence[str]] = tuple,
     ) -> None:
+        self._list_models = list_models
         self._request_healing = request_healing
         self._has_brief_outage = False
         self.provider = provider
@@ -379,9 +382,12 @@ class ProviderMonitor:
                 await self._request_healing(app.name)
 
     async def _save_state(self, status: ProviderStatus, health: ProviderHealth) -> None:
+        info = self.provider.info
+        if not info.node_id and (models := tuple(self._list_models())):
+            info = info.model_copy(update={"supported_models": models})
         await self._store.providers.save_state(
             ProviderState(
-                info=self.provider.info,
+                info=info,
                 status=status,
                 capacity=self._capacity,
                 limits=self._limits,

@@ -38,6 +38,7 @@ async def describe_node(
     join_address: str = "",
     is_admin: bool = False,
     allow_remote_access: bool = True,
+    models: Sequence[str] = (),
     previous: NodeInfo | None = None,
 ) -> NodeInfo:
     """Measure this machine and return the node's description, with the providers whose home it is.
@@ -49,7 +50,8 @@ async def describe_node(
         address: The `host:port` at which peers reach the node, or empty.
         join_address: The `host:port` at which the node issues certificates, or empty.
         is_admin: Whether the node holds the key of the network's CA.
-        allow_remote_access: Whether to advertise providers.
+        allow_remote_access: Whether to advertise providers and models.
+        models: The AI models that answer on this node and are offered to members.
         previous: The last result. Its measurements are kept unless they are off by three quarters of a step.
 
     Raises:
@@ -87,7 +89,7 @@ async def describe_node(
             ),
             active_allocations=allocations,
         ),
-        supported_models=settings.agent.supported_models,
+        supported_models=tuple(models) if allow_remote_access else (),
         providers=_advertise_providers(offered, address, previous, settings) if allow_remote_access else (),
     )
 

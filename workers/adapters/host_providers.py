@@ -87,6 +87,5 @@ def describe_host_provider(settings: Settings, local_id: str, type: ProviderType
         region=settings.agent.region,
         datacenter=settings.agent.datacenter,
         attributes=settings.provider_attributes,
-        supported_models=settings.agent.supported_models,
         architecture=parse_architecture({"Architecture": platform.machine()}),
     )

@@ -1,15 +1,28 @@
 """Creation of the objects of `iarnet.inference` that the API and the members' calls share."""
 
+from iarnet.inference.catalog import ModelCatalog
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
 from iarnet.inference.services import InferenceServices
+from iarnet.providers.base import Providers
 from workers.adapters.local import LocalAdapters
 
 
-def create_inference_services(local: LocalAdapters) -> InferenceServices:
-    """Create the services. Their controllers are started by `wire_inference`."""
-    replicas = ReplicaPool()
+def create_inference_services(local: LocalAdapters, providers: Providers) -> InferenceServices:
+    """Create the services, which reach model servers through `providers`."""
+    replicas = ReplicaPool(
+        store=local.store,
+        secrets=local.secrets,
+        providers=providers,
+        catalog=local.resource_catalog,
+        clock=local.clock,
+        node=local.settings.node_name,
+        offered=local.settings.agent.supported_models,
+        records_health=local.role != "worker",
+    )
+    local.network.list_models = replicas.list_offered_models
+    catalog = ModelCatalog(replicas, local.network, local.network.calls)
     router = ModelRouter(
         node=local.settings.node_name, replicas=replicas, meter=None, members=local.network, calls=local.network.calls
     )
-    return InferenceServices(replicas=replicas, router=router)
+    return InferenceServices(replicas=replicas, catalog=catalog, router=router)

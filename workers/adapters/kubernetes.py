@@ -71,13 +71,7 @@ class NodeClusters:
 
         def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
             agent = self.settings.agent
-            located = info.model_copy(
-                update={
-                    "region": agent.region,
-                    "datacenter": agent.datacenter,
-                    "supported_models": agent.supported_models,
-                }
-            )
+            located = info.model_copy(update={"region": agent.region, "datacenter": agent.datacenter})
             registries = create_registry_client(self.settings, self.secrets)
             images = ClusterImages(
                 info.id,

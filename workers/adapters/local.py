@@ -161,7 +161,6 @@ def _build_docker_options(settings: Settings, store: SqlStore, secrets: SecretSt
         list_endpoints=store.traffic.list_endpoint_addresses,
         egress=settings.egress,
         region=settings.agent.region,
-        supported_models=settings.agent.supported_models,
         datacenter=settings.agent.datacenter,
         devices=settings.devices,
         host_directories=settings.volumes.host_directories,

@@ -100,6 +100,7 @@ class NetworkService:
         self._clock = clock
         self._calls = handle.calls
         self._methods = handle.methods
+        self._list_models = handle.list_models
         self._mode: NetworkMode | None = None
         self._member_mode: MemberMode | None = None
         self._credentials: NodeCredentials | None = None
@@ -138,6 +139,7 @@ class NetworkService:
             join_address=membership.join_address,
             is_admin=credentials is not None and credentials.member.admin,
             allow_remote_access=membership.allow_remote_access,
+            models=self._list_models(),
             previous=self._published,
         )
         return info.model_copy(

@@ -1,7 +1,7 @@
 """The handle through which objects reach the node's network, which starts after the workers (decision 0257)."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -24,6 +24,7 @@ class NetworkHandle:
         methods: What members can call.
         calls: Calls other members.
         loopback_calls: Also calls this node's own methods.
+        list_models: Returns the AI models to advertise. It is set before the network starts.
     """
 
     def __init__(self, *, will_start: bool) -> None:
@@ -31,6 +32,7 @@ class NetworkHandle:
         self.methods = PeerMethods()
         self.calls = NodePeerCalls()
         self.loopback_calls = LoopbackCalls(self.calls, self.methods, self._get_member)
+        self.list_models: Callable[[], Sequence[str]] = tuple
         self._is_started = asyncio.Event()
         if not will_start:
             self.calls.set_client(None)

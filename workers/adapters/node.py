@@ -2,7 +2,7 @@
 
 import asyncio
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from functools import partial
@@ -33,7 +33,7 @@ from workers.adapters.control import NodeControl
 from workers.adapters.host_providers import list_host_candidates
 from workers.adapters.inference import create_inference_services
 from workers.adapters.local import LocalAdapters
-from workers.adapters.local_cluster import LocalCluster
+from workers.adapters.local_cluster import ApiProviders, LocalCluster
 from workers.adapters.peer_providers import PeerProviderSupervisor
 from workers.adapters.providers import ProviderSupervisor
 from workers.adapters.sharing import NodeSharing
@@ -89,8 +89,12 @@ async def open_node_adapters(
     )
     stack.push_async_callback(sharing.aclose)
     await sharing.controllers.load()
-    monitors = ProviderMonitorRegistry(partial(_create_monitor, local, sharing, client))
+    monitors = ProviderMonitorRegistry(
+        partial(_create_monitor, local, sharing, client, lambda: inference.replicas.list_ready_models())
+    )
     stack.push_async_callback(monitors.aclose)
+    supervisor = _create_provider_supervisor(local, client, monitors)
+    inference: InferenceServices = create_inference_services(local, ApiProviders(providers, supervisor.local_cluster))
     peer_providers = PeerProviderSupervisor(local, client, monitors, sharing.controllers)
 
     tasks = create_task_service(
@@ -123,7 +127,7 @@ async def open_node_adapters(
         client=client,
         temporal_ui_socket=temporal.ui_socket,
         monitors=monitors,
-        supervisor=_create_provider_supervisor(local, client, monitors),
+        supervisor=supervisor,
         peer_providers=peer_providers,
         sharing=sharing,
         control=control,
@@ -137,7 +141,7 @@ async def open_node_adapters(
             program=settings.backups.restic,
         ),
         groups=groups,
-        inference=create_inference_services(local),
+        inference=inference,
         watches=watches,
         firewall=FirewallController(
             store, providers, local.gateways, local_id, watches.start_change, settings.egress
@@ -150,6 +154,7 @@ def _create_monitor(
     local: LocalAdapters,
     sharing: NodeSharing,
     client: Client,
+    list_models: Callable[[], Sequence[str]],
     provider: Provider,
     sum_machine_usage: Callable[[], Resources],
 ) -> ProviderMonitor:
@@ -175,6 +180,7 @@ def _create_monitor(
         sum_machine_usage,
         local.secrets,
         partial(request_healing, client),
+        list_models,
     )
 
 

@@ -74,7 +74,8 @@ def create_allocation(
         _Texts, typer.Option("--device", metavar="KIND=N", help="Devices of another kind. Repeatable.")
     ] = None,
     models: Annotated[
-        _Texts, typer.Option("--prefer-model", metavar="NAME", help="Prefer nodes with this AI model. Repeatable.")
+        _Texts,
+        typer.Option("--prefer-model", metavar="NAME", help="Find an AI model and prefer its node. Repeatable."),
     ] = None,
     task_type: Annotated[_Text, typer.Option(metavar="TEXT", help="What the capacity is for.")] = None,
     priority: Annotated[int | None, typer.Option(metavar="N", help="Higher is served first. Defaults to 0.")] = None,
@@ -215,6 +216,9 @@ def _list_facts(allocation: schemas.ResourceAllocation) -> Iterator[tuple[str, s
     yield from (("Node", allocation["node_name"]), ("Provider", allocation["provider_id"]))
     yield "Resources", _format_resources(allocation)
     yield "Devices", ", ".join(grant["device_id"] for grant in allocation["allocated_resources"]["devices"])
+    if model := allocation["model"]:
+        yield from (("Model", f"{model['name']} on {model['node']}"), ("Endpoint", model["endpoint"]))
+    yield "Model", allocation["model_message"]
     yield from (("Task type", allocation["task_type"]), ("Priority", str(allocation["priority"])))
     yield "Members", ", ".join(allocation["members"])
     yield "Project", allocation["project"]

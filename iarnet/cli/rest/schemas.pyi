@@ -68,10 +68,18 @@ class AlertView(TypedDict):
 
 
 @final
+class AllocatedModel(TypedDict):
+    name: str
+    node: str
+    endpoint: str
+
+
+@final
 class AllocationTerms(TypedDict):
     request_id: str
     requester_id: NotRequired[str]
     task_type: NotRequired[str]
+    preferred_models: NotRequired[list[str]]
     timeout_s: float
     duration_s: float
     waiting_since: str
@@ -204,6 +212,13 @@ class ApplicationResources(TypedDict):
     memory: float
     gpu: float
     storage: float
+
+
+@final
+class AttachServerBody(TypedDict):
+    url: str
+    key: NotRequired[str | None]
+    name: NotRequired[str | None]
 
 
 @final
@@ -384,6 +399,8 @@ class Caller(TypedDict):
             'lease.manage',
             'lease.read',
             'logs.read',
+            'model.call',
+            'model.manage',
             'network.invite',
             'network.manage',
             'network.read',
@@ -486,6 +503,8 @@ class Caller(TypedDict):
                 'lease.manage',
                 'lease.read',
                 'logs.read',
+                'model.call',
+                'model.manage',
                 'network.invite',
                 'network.manage',
                 'network.read',
@@ -1866,6 +1885,26 @@ class MissingPrerequisite(TypedDict):
 
 
 @final
+class ModelReplica(TypedDict):
+    model: str
+    node: str
+    server: NotRequired[str]
+    engine: NotRequired[str]
+    provider: NotRequired[str]
+    status: Literal['starting', 'ready', 'failing', 'stopped', 'unreachable', 'untrusted']
+    message: NotRequired[str]
+    open_requests: NotRequired[int]
+
+
+@final
+class ModelView(TypedDict):
+    name: str
+    status: Literal['starting', 'ready', 'failing', 'stopped', 'unreachable', 'untrusted']
+    open_requests: int
+    replicas: list[ModelReplica]
+
+
+@final
 class MoveBody(TypedDict):
     app: str
     components: list[str]
@@ -2831,6 +2870,8 @@ class RoleView(TypedDict):
             'lease.manage',
             'lease.read',
             'logs.read',
+            'model.call',
+            'model.manage',
             'network.invite',
             'network.manage',
             'network.read',
@@ -2931,6 +2972,8 @@ class RoleView(TypedDict):
             'lease.manage',
             'lease.read',
             'logs.read',
+            'model.call',
+            'model.manage',
             'network.invite',
             'network.manage',
             'network.read',
@@ -3676,6 +3719,8 @@ class TokenScope(TypedDict):
                 'lease.manage',
                 'lease.read',
                 'logs.read',
+                'model.call',
+                'model.manage',
                 'network.invite',
                 'network.manage',
                 'network.read',
@@ -4194,6 +4239,14 @@ class ApplicationStatus(TypedDict):
     healthChecks: list[StatusHealthCheck]
     logs: list[StatusLogEntry]
     lastUpdated: str
+
+
+@final
+class AttachedServer(TypedDict):
+    name: str
+    url: str
+    replicas: list[ModelReplica]
+    shared_models: list[str]
 
 
 @final
@@ -4984,6 +5037,12 @@ class ManagedResourceList(TypedDict):
 
 
 @final
+class ModelList(TypedDict):
+    models: list[ModelView]
+    endpoint: str
+
+
+@final
 class Move(TypedDict):
     id: str
     app: str
@@ -5352,6 +5411,8 @@ class ResourceAllocation(TypedDict):
     provider_id: str
     allocated_resources: AllocatedResources
     placement: PlacementConstraints
+    model: AllocatedModel | None
+    model_message: str
     members: list[str]
     timeout_secs: float
     duration_secs: float
@@ -5481,6 +5542,8 @@ class RoleList(TypedDict):
             'lease.manage',
             'lease.read',
             'logs.read',
+            'model.call',
+            'model.manage',
             'network.invite',
             'network.manage',
             'network.read',

@@ -63,7 +63,9 @@ class ResourceMonitor:
         resources = await self.store.resources.list_resources()
         held = {each.allocation_id for each in resources}
         self._renew_at = {id: time for id, time in self._renew_at.items() if id in held}
-        await asyncio.gather(*(attend(each) for each in resources if each.url or each.allocation_id))
+        # Each process checks model servers itself, to route requests.
+        due = (each for each in resources if (each.url or each.allocation_id) and not each.is_attached_server)
+        await asyncio.gather(*map(attend, due))
 
     async def check(self, resource: ManagedResource) -> ManagedResource:
         """Check a resource with a URL, and return it with the stored result. Raises `NotFound`."""

@@ -66,8 +66,6 @@ class DockerOptions:
     """The node's datacenter."""
     local_attributes: ProviderAttributes = field(default_factory=ProviderAttributes)
     """What the settings declare about the engine on this machine."""
-    supported_models: tuple[str, ...] = ()
-    """The AI models that the node can serve."""
     local_labels: Mapping[str, str] = field(default_factory=dict)
     """Labels of the local engine."""
     devices: tuple[DeviceSettings, ...] = ()
@@ -157,13 +155,7 @@ class DockerProviderFactory:
         directories: HostDirectories | None = None,
     ) -> DockerProvider:
         return (MachineProvider if info.type == "vm" else DockerProvider)(
-            info.model_copy(
-                update={
-                    "region": self._options.region,
-                    "datacenter": self._options.datacenter,
-                    "supported_models": self._options.supported_models,
-                }
-            ),
+            info.model_copy(update={"region": self._options.region, "datacenter": self._options.datacenter}),
             connection,
             owner=self._owner,
             secrets=self._secrets,

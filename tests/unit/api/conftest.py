@@ -38,6 +38,7 @@ from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from tests.support.inference.services import add_inference_services
 from tests.support.providers.registries import OfflineRegistryClient
 from tests.support.stores import create_audit_log, new_store
 from tests.support.task_service import add_task_service
@@ -126,7 +127,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         gateway=RecordingGateway(store),
         allowed_hosts=("Node.example.com", ""),
     )
-    yield add_task_service(context, tmp_path)
+    yield add_inference_services(add_task_service(context, tmp_path))
     await store.aclose()
 
 

@@ -40,6 +40,7 @@ from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
 from tests.support.cli import app as program
+from tests.support.inference.services import add_inference_services
 from tests.support.network.peers import StaticNetwork
 from tests.support.providers.registries import OfflineRegistryClient
 from tests.support.stores import create_audit_log, new_store
@@ -190,7 +191,7 @@ def _api(client: Client, store: Store, data_dir: Path):
         gateway=gateway,
         network=StaticNetwork(store),
     )
-    return create_app(add_task_service(context, data_dir))
+    return create_app(add_inference_services(add_task_service(context, data_dir)))
 
 
 async def _store_apps(store: Store) -> None:
