@@ -89,6 +89,7 @@ nav:
           - how-to/create-a-database.md
           - how-to/register-an-existing-database.md
           - how-to/bind-a-resource.md
+          - how-to/serve-models.md
           - how-to/manage-volumes.md
           - how-to/move-a-component.md
           - how-to/back-up-and-restore.md

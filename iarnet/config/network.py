@@ -74,6 +74,6 @@ class NetworkSettings(Value):
     )
     trust: tuple[NodeReference, ...] = Field(
         default=(),
-        description="names or IDs of the members that may receive the secrets of this node's applications; "
-        "admin nodes among them may also change these applications",
+        description="names or IDs of the members that may receive prompts and the secrets of this node's "
+        "applications; admin nodes among them may also change these applications",
     )

@@ -239,8 +239,9 @@ COMMANDS: dict[str, Command] = {
     ),
     "trust": _build_list_commands(
         "trust",
-        "Manage the members that are trusted with secrets.\n\n"
-        "Components that use secrets run only on these members, whose operators can read the values. The "
+        "Manage the members that are trusted with secrets and prompts.\n\n"
+        "Components that use secrets run only on these members, and requests for AI models go only to them. Their "
+        "operators can read both. The "
         "administrators of an admin node on this list can also change this node's applications.",
     ),
     "remote-access": set_remote_access,
