@@ -9,6 +9,7 @@ from pydantic import AwareDatetime
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, SelectedProjectDep, VisibleProjectsDep, require
+from api.views.model_usage import flush_model_usage
 from iarnet.errors import NotFound
 from iarnet.models.base import PlainText, Value
 from iarnet.models.cost import CostGrouping, UsageFilter
@@ -30,7 +31,8 @@ _CSV_TYPE = "text/csv"
 _GROUPING_HELP = (
     "`application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. "
     "`project` adds each project's statement to the report. "
-    "`peer` and `lease` cover only work on peers and for peers, with the owner's figures."
+    "`peer` and `lease` cover only work on peers and for peers, with the owner's figures. "
+    "`model` lists the requests and tokens of AI models in `models`."
 )
 
 GroupingQuery = Annotated[CostGrouping, Query(description=_GROUPING_HELP)]
@@ -68,6 +70,8 @@ async def get_cost_report(
     context: ContextDep, selection: UsageFilterDep, by: GroupingQuery = "application", limit: LimitQuery = 1000
 ) -> CostReport:
     """Return the reserved resource-hours of a period and their cost, for the caller's projects."""
+    if by == "model":
+        await flush_model_usage(context)
     return await build_report(context.store.costs, selection, by, limit)
 
 
@@ -83,6 +87,8 @@ async def export_cost_report(
     context: ContextDep, selection: UsageFilterDep, by: GroupingQuery = "application"
 ) -> Response:
     """Return all rows of a report. Text that a spreadsheet could evaluate is escaped."""
+    if by == "model":
+        await flush_model_usage(context)
     report = await build_report(context.store.costs, selection, by)
     headers = {
         "Content-Disposition": f'attachment; filename="costs-by-{by}-{report.start:%Y-%m-%d}.csv"',

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 router = APIRouter()
 
-# Every token has this action. Each field is authorized by the REST route that it calls.
+# Every token has this action, unless it is for models. Each field is authorized by the REST route that it calls.
 _SIGNED_IN = [require("account.read", "user")]
 
 

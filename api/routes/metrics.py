@@ -12,6 +12,7 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleAppsDep, VisibleProjectsDep, require
 from api.views.apps import load_app_views
+from api.views.model_usage import list_monthly_usage
 from iarnet.errors import GatewayError, StoreUnavailable
 from iarnet.models.access import Principal
 from iarnet.models.project import ProjectFilter, is_visible
@@ -65,6 +66,7 @@ async def _render_stored_metrics(context: ApiContext, principal: Principal, proj
         node_metrics.build_app_families(views, await load_reported_records(store)),
         node_metrics.build_deployment_families(views),
         node_metrics.build_queue_families(queued, context.clock()),
+        node_metrics.build_model_families(await list_monthly_usage(context, principal, projects=projects)),
     ]
     if principal.is_allowed("provider.read"):
         states = await store.providers.list_states()

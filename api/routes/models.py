@@ -10,6 +10,7 @@ from api.deps import ContextDep, InferenceDep, ModelEndpointDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, require
 from api.schemas.models import AttachedServer, AttachServerBody, ModelList, ModelView
+from api.views.model_usage import list_monthly_usage
 from iarnet.errors import AlreadyExists, InvalidUrl, NotFound, ServiceError, ServiceTimeout, ServiceUnavailable
 from iarnet.inference.attaching import attach_server, derive_server_name, parse_server_url
 from iarnet.models.devices import ModelName
@@ -20,10 +21,15 @@ _READ = [require("node.read", "node")]
 
 
 @router.get("", operation_id="listModels", summary="List models", responses=error_responses(), dependencies=_READ)
-async def list_models(inference: InferenceDep, endpoint: ModelEndpointDep) -> ModelList:
-    """Return the models of this node and those that members offer, with their replicas and open requests."""
+async def list_models(
+    context: ContextDep, inference: InferenceDep, principal: PrincipalDep, endpoint: ModelEndpointDep
+) -> ModelList:
+    """Return the models of this node and those that members offer, with their replicas, open requests and usage."""
     by_model = groupby(await inference.catalog.list_replicas(), key=lambda each: each.model)
-    return ModelList(models=[ModelView.from_replicas([*replicas]) for _, replicas in by_model], endpoint=endpoint)
+    usage = await list_monthly_usage(context, principal)
+    return ModelList(
+        models=[ModelView.from_replicas([*replicas], usage) for _, replicas in by_model], endpoint=endpoint
+    )
 
 
 @router.post(
@@ -78,9 +84,12 @@ async def attach_model_server(
     dependencies=_READ,
 )
 async def get_model(
-    model: Annotated[ModelName, Path(examples=["HuggingFaceTB/SmolLM2-135M-Instruct"])], inference: InferenceDep
+    model: Annotated[ModelName, Path(examples=["HuggingFaceTB/SmolLM2-135M-Instruct"])],
+    context: ContextDep,
+    inference: InferenceDep,
+    principal: PrincipalDep,
 ) -> ModelView:
-    """Return a model with its replicas on all nodes. Its name may contain slashes."""
+    """Return a model with its replicas on all nodes, and its usage. Its name may contain slashes."""
     if replicas := await inference.catalog.list_replicas(model):
-        return ModelView.from_replicas(replicas)
+        return ModelView.from_replicas(replicas, await list_monthly_usage(context, principal, model=model))
     raise NotFound(f"Model {model!r} not found.", where=model, hint="List models with `iarnet models ls`.")

@@ -4,6 +4,7 @@ from typing import Annotated
 
 from fastapi import APIRouter, Body
 
+from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
@@ -61,6 +62,7 @@ async def set_quota(
 ) -> QuotaStatus:
     """Replace all limits of a project. If its use is above one of them, work is stopped after the grace period."""
     await context.store.quotas.save(project, quota)
+    _reload_rate_limits(context, project)
     return await context.store.quotas.get_status(project)
 
 
@@ -75,3 +77,9 @@ async def set_quota(
 async def delete_quota(project: ProjectName, context: ContextDep) -> None:
     """Remove all limits of a project. It succeeds if there are none."""
     await context.store.quotas.save(project, Quota())
+    _reload_rate_limits(context, project)
+
+
+def _reload_rate_limits(context: ApiContext, project: str) -> None:
+    if context.inference:
+        context.inference.meter.reload_limits(project)

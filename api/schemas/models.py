@@ -9,6 +9,7 @@ from iarnet.models.base import AppName, Value
 from iarnet.models.devices import ModelName
 from iarnet.models.inference import ModelReplica, ReplicaStatus
 from iarnet.models.resource_url import MAX_URL_LENGTH
+from iarnet.models.token_usage import ModelUsage
 
 _STATUSES: tuple[ReplicaStatus, ...] = ("ready", *get_args(ReplicaStatus))
 
@@ -19,21 +20,24 @@ class ModelView(Value):
     Attributes:
         status: `ready` if a replica is, or else the status of the one that is closest to that.
         open_requests: The sum over its replicas.
+        usage: Its part of the caller's cost report by model, for the current month (UTC).
     """
 
     name: ModelName = Field(examples=["HuggingFaceTB/SmolLM2-135M-Instruct"])
     status: ReplicaStatus
     open_requests: int
     replicas: list[ModelReplica]
+    usage: list[ModelUsage]
 
     @classmethod
-    def from_replicas(cls, replicas: Sequence[ModelReplica]) -> Self:
-        """Summarize the replicas of one model. There must be at least one."""
+    def from_replicas(cls, replicas: Sequence[ModelReplica], usage: Sequence[ModelUsage]) -> Self:
+        """Summarize the replicas of one model. There must be at least one. `usage` may include other models."""
         return cls(
             name=replicas[0].model,
             status=min((each.status for each in replicas), key=_STATUSES.index),
             open_requests=sum(each.open_requests for each in replicas),
             replicas=list(replicas),
+            usage=[each for each in usage if each.model == replicas[0].model],
         )
 
 

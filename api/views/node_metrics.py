@@ -23,6 +23,7 @@ from iarnet.models.network import Peer, PeerStatus
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskKind
+from iarnet.models.token_usage import ModelUsage
 from iarnet.runtime.controllers import ControllerStatus
 from iarnet.scheduling.placement.capacity import free_resources
 
@@ -51,6 +52,20 @@ def build_controller_families(statuses: Sequence[ControllerStatus]) -> Iterator[
     failing, errors = (((s.name,), s.is_failing) for s in statuses), (((s.name,), s.errors) for s in statuses)
     yield _gauge("controller_failing", "Whether a controller keeps failing.", ("controller",), failing)
     yield _counter("controller_errors", "Failed passes of a controller.", ("controller",), errors)
+
+
+def build_model_families(usage: Sequence[ModelUsage]) -> Iterator[Metric]:
+    """Yield the counters of the requests and tokens of models."""
+    labels = ("model", "owner", "project", "member")
+    rows = [([getattr(each, name) or "" for name in labels], each) for each in usage]
+    requests = ((values, each.requests) for values, each in rows)
+    yield _counter("model_requests", "Answered requests to models in this month.", labels, requests)
+    tokens = (
+        ([*values, kind], count)
+        for values, each in rows
+        for kind, count in (("prompt", each.prompt_tokens), ("completion", each.completion_tokens))
+    )
+    yield _counter("model_tokens", "Tokens of those requests.", (*labels, "kind"), tokens)
 
 
 def build_app_families(apps: Sequence[AppView], records: Iterable[InstanceRecord]) -> Iterator[Metric]:

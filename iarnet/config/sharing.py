@@ -71,6 +71,12 @@ class SharingSettings(Value):
         le=MAX_PRIORITY,
         description="highest priority that a peer's work has against this node's own and that of other peers",
     )
+    requests_per_minute: int | None = Field(
+        default=None, ge=1, le=2**53, description="requests that each peer may send to this node's models per minute"
+    )
+    tokens_per_minute: int | None = Field(
+        default=None, ge=1, le=2**53, description="prompt and completion tokens that each peer may use per minute"
+    )
     abandon_after_s: float | None = Field(
         default=None,
         ge=1,

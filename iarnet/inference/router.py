@@ -86,7 +86,7 @@ class ModelRouter:
         *,
         node: str,
         replicas: LocalReplicas,
-        meter: TokenMeter | None,
+        meter: TokenMeter,
         members: MemberDirectory,
         calls: PeerCalls,
     ) -> None:
@@ -132,7 +132,7 @@ class ModelRouter:
             ServiceUnavailable: No replica has answered.
         """
         targets, obstacles = self._find_targets(caller, request.model)
-        if targets and self._meter:
+        if targets:
             await self._meter.admit(caller, request.model)
         failures: dict[Hashable, _Reason] = {}
         while targets and len(failures) < _MAX_ATTEMPTS:
@@ -214,8 +214,7 @@ class ModelRouter:
         self, stack: AsyncExitStack, caller: ModelCaller, target: _Target, request: ModelRequest
     ) -> EngineResponse:
         """Return a response whose first part has arrived. Raises `IarnetError` if another target should be tried."""
-        record = partial(self._meter.record, caller, request.model, target.owner) if self._meter else lambda _: None
-        relay = ResponseRelay(request, record)
+        relay = ResponseRelay(request, partial(self._meter.record, caller, request.model, target.owner))
         stack.callback(relay.finish)
         stack.enter_context(self._count_open(target.key))
         try:

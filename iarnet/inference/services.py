@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from iarnet.inference.catalog import ModelCatalog
+from iarnet.inference.meter import UsageMeter
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
 
@@ -14,3 +15,4 @@ class InferenceServices:
     replicas: ReplicaPool
     router: ModelRouter
     catalog: ModelCatalog
+    meter: UsageMeter

@@ -22,7 +22,7 @@ MAX_OPEN_RECORDS = 5000
 WorkloadKind = Literal["application", "task", "claim", "allocation"]
 Direction = Literal["own", "borrowed", "lent"]
 """This node's work on its `own` providers, its work on a peer's (`borrowed`), or a peer's work here (`lent`)."""
-CostGrouping = Literal["application", "task", "project", "provider", "machine", "peer", "lease"]
+CostGrouping = Literal["application", "task", "project", "provider", "machine", "peer", "lease", "model"]
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND = timedelta(milliseconds=1)

@@ -37,6 +37,7 @@ _OPTIONAL_KINDS: tuple[AmountKind, ...] = ("memory_bytes", "storage_bytes", "ban
 _REPLICA_NAME = re.compile(r"iarnet-.+-r\d+-(\d+)")
 
 _Limit = Annotated[int, Field(ge=0, le=2**53), STRICT_NUMBER]
+_RateLimit = Annotated[int, Field(ge=1, le=2**53), STRICT_NUMBER]
 
 
 class Quota(Value):
@@ -48,6 +49,8 @@ class Quota(Value):
         bandwidth_bps: Bits per second in each direction.
         workloads: Replicas of applications, and active tasks, claims and allocations.
         monthly_spend: The cost per calendar month (UTC), in the currency of the providers' prices.
+        requests_per_minute: Requests to models. Beyond it, they are refused with 429; no work is stopped.
+        tokens_per_minute: The prompt and completion tokens of those requests.
         max_priority: The highest priority that its work has against that of other projects.
         grace_period_s: How long it may exceed a limit before work is stopped.
     """
@@ -59,6 +62,8 @@ class Quota(Value):
     bandwidth_bps: _Limit | None = None
     workloads: _Limit | None = None
     monthly_spend: Annotated[float, Field(ge=0, le=1e15), STRICT_NUMBER] | None = None
+    requests_per_minute: _RateLimit | None = None
+    tokens_per_minute: _RateLimit | None = None
     max_priority: Priority = 0
     grace_period_s: Annotated[float, Field(ge=0, le=31 * 86400), STRICT_NUMBER] = 60.0
 

@@ -4,7 +4,7 @@ The database adds only whole milliseconds, for each distinct rate, so sums are e
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
@@ -45,12 +45,14 @@ from iarnet.models.cost import (
     UsageSum,
     to_milliseconds,
 )
+from iarnet.models.token_usage import ModelUsage, TokenCounts, TokenKey
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.interfaces.costs import MAX_SUMS
 from iarnet.store.metering import clean_name, sum_monthly_spend
 from iarnet.store.statements import select_rows
 from iarnet.store.tables import open_usage_records, owner_usage_records, peers, usage_records
+from iarnet.store.token_usage import add_token_batch, sum_token_usage
 
 SPARE_OWNER_RECORDS = 10_000
 """An owner may send this many final records, and `_OWNER_RECORDS_PER_OWN` more for each that this node has."""
@@ -106,6 +108,14 @@ class SqlCostRepository:
     async def sum_owner_usage(self, selection: UsageFilter, grouping: CostGrouping) -> Sequence[UsageSum]:
         """Sum the fetched records."""
         return await self._database.read(lambda c: _sum(c, [owner_usage_records], selection, grouping))
+
+    async def add_tokens(self, writer: str, sequence: int, batch: Mapping[TokenKey, TokenCounts]) -> None:
+        """Add a batch in a serializable transaction, which orders it with an attempt that is still running."""
+        await self._database.write_serializable(lambda c: add_token_batch(c, writer, sequence, batch))
+
+    async def sum_tokens(self, selection: UsageFilter, model: str | None = None) -> Sequence[ModelUsage]:
+        """Sum the rows of all writers."""
+        return await self._database.read(lambda connection: sum_token_usage(connection, selection, model))
 
     async def get_monthly_spend(self, project: str) -> Decimal:
         """Read the month's row and the open records in one transaction."""

@@ -154,9 +154,16 @@ def sum_monthly_spend(connection: Connection, project: str, now: datetime) -> De
 
 def retire_project_usage(connection: Connection, project: str) -> None:
     """Keep a deleted project's records under the name `PROJECT (deleted)`, so that a new project inherits nothing."""
-    for table in (open_usage_records, usage_records, tables.owner_usage_records):
-        connection.execute(update(table).where(table.c.project == project).values(project=f"{project} (deleted)"))
+    for table in (open_usage_records, usage_records, tables.owner_usage_records, tables.token_usage):
+        connection.execute(
+            update(table).where(table.c.project == project).values(project=name_deleted_project(project))
+        )
     delete_rows(connection, monthly_spend, project=project)
+
+
+def name_deleted_project(project: str) -> str:
+    """Return the name under which a deleted project's usage is kept."""
+    return f"{project} (deleted)"
 
 
 def clean_name(name: str) -> str:

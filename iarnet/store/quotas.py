@@ -21,7 +21,7 @@ from iarnet.store.database import Database
 from iarnet.store.events import insert_events
 from iarnet.store.interfaces.quotas import ProjectHoldings
 from iarnet.store.metering import sum_monthly_spend
-from iarnet.store.quota_checks import read_project_leases, read_spend, read_unreachable, require_quotas
+from iarnet.store.quota_checks import read_project_leases, read_quota, read_spend, read_unreachable, require_quotas
 from iarnet.store.statements import delete_rows, upsert_row
 from iarnet.store.tasks import mark_tasks
 
@@ -51,6 +51,10 @@ class SqlQuotaRepository:
                 upsert_row(connection, tables.quotas, {"project": project}, {"quota": quota})
 
         await self._database.write_serializable(work)
+
+    async def get(self, project: str) -> Quota:
+        """Read only the quota's row."""
+        return await self._database.read(lambda connection: read_quota(connection, project))
 
     async def get_status(self, project: str) -> QuotaStatus:
         """Read one project's quota and leases."""

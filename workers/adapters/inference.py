@@ -1,6 +1,7 @@
 """Creation of the objects of `iarnet.inference` that the API and the members' calls share."""
 
 from iarnet.inference.catalog import ModelCatalog
+from iarnet.inference.meter import UsageMeter
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
 from iarnet.inference.services import InferenceServices
@@ -22,7 +23,12 @@ def create_inference_services(local: LocalAdapters, providers: Providers) -> Inf
     )
     local.network.list_models = replicas.list_offered_models
     catalog = ModelCatalog(replicas, local.network, local.network.calls)
+    meter = UsageMeter(local.store, local.clock, node=local.settings.node_name, sharing=local.settings.sharing)
     router = ModelRouter(
-        node=local.settings.node_name, replicas=replicas, meter=None, members=local.network, calls=local.network.calls
+        node=local.settings.node_name,
+        replicas=replicas,
+        meter=meter,
+        members=local.network,
+        calls=local.network.calls,
     )
-    return InferenceServices(replicas=replicas, catalog=catalog, router=router)
+    return InferenceServices(replicas=replicas, catalog=catalog, router=router, meter=meter)

@@ -1,17 +1,14 @@
 """Creates the scoped, expiring tokens with which programs act for a user, or call models for a project."""
 
-from collections.abc import Sequence
 from datetime import timedelta
 
 from iarnet.access.identity.opaque_tokens import ApiToken, generate_id, generate_secret, hash_secret
 from iarnet.access.identity.verifier import SESSION_ONLY_ACTIONS, UserPrincipal
 from iarnet.errors import InvalidInput
-from iarnet.models.access import LOCAL_ADMINISTRATOR, Action, Principal
+from iarnet.models.access import Action, Principal
 from iarnet.models.project import project_not_found_error
 from iarnet.models.user import Credential, TokenScope
 from iarnet.store.base import Clock, Store
-
-_UNLIMITED_LIFETIME_S = 100 * 365 * 86400
 
 
 async def create_api_token(
@@ -53,25 +50,6 @@ async def create_api_token(
     session_id = caller.credential.id if isinstance(caller, UserPrincipal) else None
     await store.credentials.add_api_token(record, hash_secret(token.secret), created_with=session_id)
     return record, token.format()
-
-
-async def create_model_key(
-    store: Store,
-    clock: Clock,
-    *,
-    project: str,
-    models: Sequence[str],
-    description: str,
-    lifetime_s: float = _UNLIMITED_LIFETIME_S,
-) -> tuple[Credential, str]:
-    """Store a token without a user that can only call models in a project, and return its record and its value.
-
-    `store.credentials.delete_api_token(record.id, None)` revokes it. Raises `NotFound` for a missing project.
-    """
-    scope = TokenScope(projects=(project,), models=tuple(models))
-    return await create_api_token(
-        store, clock, LOCAL_ADMINISTRATOR, owner="", scope=scope, description=description, lifetime_s=lifetime_s
-    )
 
 
 def _check_actions(scope: TokenScope, owner: Principal) -> None:

@@ -10,9 +10,10 @@ from typing import Annotated, Literal
 import typer
 
 from iarnet.cli.command_groups import Command
+from iarnet.cli.model_usage import print_model_usage
 from iarnet.cli.output import to_single_line
 from iarnet.cli.rest import schemas
-from iarnet.cli.session import get_session
+from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
 _AMOUNTS: dict[Literal["core_hours", "memory_gib_hours", "storage_gib_hours", "gpu_hours", "cost"], str] = {
@@ -30,6 +31,7 @@ _SUBJECTS = {
     "machine": ("pool", "provider"),
     "peer": ("peer", "direction"),
     "lease": ("peer", "direction", "project", "workload", "provider"),
+    "model": (),
 }
 _TIME_HELP = "A date or an ISO 8601 time, in UTC unless it has an offset."
 
@@ -52,30 +54,20 @@ def show_costs(
 ) -> None:
     """Show reserved resource-hours and their cost.
 
-    With `--by project`, each project also gets its statement for the month.
+    With `--by project`, each project also gets its statement for the month. `--by model` shows the requests and
+    tokens of AI models.
     """
     query = {"by": _require_grouping(by), "limit": limit, **_parse_period(month, since, until)}
     session = get_session(ctx)
     report, output = session.client.get("costs", **query), session.output
     period = f"from {_format_time(report['start'])} to {_format_time(report['end'])} UTC"
-    if output.json or not report["rows"]:
+    if output.json or not report["row_count"]:
         return output.print_result(report, f"No usage {period}.")
-    subjects, has_owners = _SUBJECTS[by], by in ("peer", "lease")
-    rows = [
-        [*(_format_subject(row, name) for name in subjects), *_format_amounts(row["usage"])]
-        + (_format_owner_usage(row) if has_owners else [])
-        for row in report["rows"]
-    ]
-    rows.append(["total borrowed" if has_owners else "total", *[""] * (len(subjects) - 1)])
-    rows[-1] += _format_amounts(report["total"])
-    owner_columns = ("owner's core-hours", "owner's cost", "fetched") if has_owners else ()
     output.print_note(f"Usage {period}.")
-    output.print_table((*subjects, *_AMOUNTS.values(), *owner_columns), rows)
-    for row in report["rows"]:
-        if row["charges"]:
-            output.out.print()
-            output.print_text(f"Statement of {_format_subject(row, 'project')} {period}", "bold")
-            output.print_table(("provider", "item", "quantity", "unit price", "amount"), _format_statement(row))
+    if by == "model":
+        print_model_usage(session, report["models"])
+    else:
+        _print_rows(session, report, period)
     if report["row_count"] > limit:
         output.print_note(
             f"Showing {limit} of {report['row_count']} rows. `iarnet admin costs export` has all of them."
@@ -193,6 +185,25 @@ def _parse_time(text: str | None, option: str) -> str | None:
         hint = "Use a date such as 2026-12-01, or a time such as 2026-12-01T08:00:00Z."
         raise InvalidInput(f"`{text[:60]}` is not a time.", where=option, hint=hint) from None
     return time.replace(tzinfo=time.tzinfo or UTC).isoformat()
+
+
+def _print_rows(session: CliSession, report: schemas.CostReport, period: str) -> None:
+    output, by = session.output, report["by"]
+    subjects, has_owners = _SUBJECTS[by], by in ("peer", "lease")
+    rows = [
+        [*(_format_subject(row, name) for name in subjects), *_format_amounts(row["usage"])]
+        + (_format_owner_usage(row) if has_owners else [])
+        for row in report["rows"]
+    ]
+    rows.append(["total borrowed" if has_owners else "total", *[""] * (len(subjects) - 1)])
+    rows[-1] += _format_amounts(report["total"])
+    owner_columns = ("owner's core-hours", "owner's cost", "fetched") if has_owners else ()
+    output.print_table((*subjects, *_AMOUNTS.values(), *owner_columns), rows)
+    for row in report["rows"]:
+        if row["charges"]:
+            output.out.print()
+            output.print_text(f"Statement of {_format_subject(row, 'project')} {period}", "bold")
+            output.print_table(("provider", "item", "quantity", "unit price", "amount"), _format_statement(row))
 
 
 def _format_subject(row: schemas.CostRow | schemas.OwnerUsageRecord, name: str) -> str:

@@ -8,6 +8,7 @@ import typer
 from iarnet.cli.commands.resources import validate_resource_name
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.model_usage import print_model_usage
 from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
@@ -38,7 +39,7 @@ def list_models(ctx: typer.Context) -> None:
 def show_model(
     ctx: typer.Context, model: Annotated[str, typer.Argument(metavar="MODEL", help="Model name.", show_default=False)]
 ) -> None:
-    """Show the replicas of a model on all nodes."""
+    """Show the replicas of a model, and its usage."""
     session = get_session(ctx)
     if model in ("", ".", ".."):
         raise InvalidInput(f"Invalid model name `{model}`.", where="MODEL", hint="See `iarnet models ls`.")
@@ -56,6 +57,9 @@ def show_model(
     )
     session.output.print_table(("owner", "server", "engine", "provider", "status", "open requests"), rows)
     _print_problems(session, found["replicas"])
+    if found["usage"]:
+        session.output.print_text("\nUsage this month (UTC):")
+        print_model_usage(session, found["usage"])
 
 
 def attach_server(

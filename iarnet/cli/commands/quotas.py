@@ -28,7 +28,11 @@ def list_quotas(ctx: typer.Context) -> None:
     if session.output.json:
         return session.output.print_json(found)
     rows = ((each["project"], *(_format_cell(each, kind) for kind in KIND_NAMES)) for each in found["quotas"])
-    return session.output.print_table(("project", *KIND_NAMES.values()), rows)
+    session.output.print_table(("project", *KIND_NAMES.values()), rows)
+    for each in found["quotas"]:
+        if rates := _format_model_rates(each["quota"]):
+            session.output.print_text(f"{each['project']}: calls of models are limited to {rates} per minute.")
+    return None
 
 
 def show_quota(ctx: typer.Context, project: _ProjectArgument) -> None:
@@ -50,6 +54,10 @@ def set_quota(
         _Text, typer.Option(metavar="N", help="Number of replicas and of active tasks, claims and allocations.")
     ] = None,
     monthly_spend: Annotated[_Text, typer.Option(metavar="AMOUNT", help="Cost per calendar month.")] = None,
+    requests_per_minute: Annotated[_Text, typer.Option(metavar="N", help="Requests to models per minute.")] = None,
+    tokens_per_minute: Annotated[
+        _Text, typer.Option(metavar="N", help="Tokens of those requests per minute.")
+    ] = None,
     max_priority: Annotated[
         int | None, typer.Option(metavar="N", help="Highest priority against other projects. Initially 0.")
     ] = None,
@@ -59,7 +67,8 @@ def set_quota(
 ) -> None:
     """Change limits of a project, and keep its others.
 
-    The value `none` removes a limit. If the project uses more than a limit allows, work is stopped.
+    The value `none` removes a limit. If the project uses more than a limit allows, work is stopped. Calls of
+    models beyond a rate are refused.
     """
     session, project = get_session(ctx), _validate(project)
     limits: tuple[tuple[str, str, _Text, Callable[[str], float]], ...] = (
@@ -70,6 +79,8 @@ def set_quota(
         ("bandwidth_bps", "--bandwidth", bandwidth, _parse_rate),
         ("workloads", "--workloads", workloads, _parse_count),
         ("monthly_spend", "--monthly-spend", monthly_spend, _parse_amount),
+        ("requests_per_minute", "--requests-per-minute", requests_per_minute, _parse_positive_count),
+        ("tokens_per_minute", "--tokens-per-minute", tokens_per_minute, _parse_positive_count),
     )
     changes = {
         field: None if text == _NO_LIMIT else _parse(text, option, parse)
@@ -112,6 +123,12 @@ def _parse_count(text: str) -> int:
     return int(text)
 
 
+def _parse_positive_count(text: str) -> int:
+    if not (count := _parse_count(text)):
+        raise ValueError(f"must be at least 1, or `{_NO_LIMIT}` for no limit")
+    return count
+
+
 def _parse_rate(text: str) -> int:
     rate = parse_bandwidth(text)
     if text.isdecimal() and 0 < rate < MIN_BANDWIDTH_BPS:
@@ -133,11 +150,18 @@ def _print_status(session: CliSession, status: schemas.QuotaStatus) -> None:
     rows = ((name, *_format_use_and_limit(status, kind)) for kind, name in KIND_NAMES.items())
     output.print_table(("resource", "used", "limit"), rows)
     output.print_text(f"Its priorities count as at most {quota['max_priority']} against other projects.")
+    if rates := _format_model_rates(quota):
+        output.print_text(f"Its calls of models are limited to {rates} per minute.")
     if status["exceeded"]:
         names, grace = ", ".join(KIND_NAMES[k] for k in status["exceeded"]), format_uptime(quota["grace_period_s"])
         output.print_note(f"Over its quota on {names}. Work is stopped after a grace period of {grace}.")
     if status["undeclared"]:
         output.print_note(f"Not limited in every part of the quota: {', '.join(status['undeclared'])}.")
+
+
+def _format_model_rates(quota: schemas.Quota) -> str:
+    limits = {"requests": quota["requests_per_minute"], "tokens": quota["tokens_per_minute"]}
+    return " and ".join(f"{limit} {unit}" for unit, limit in limits.items() if limit)
 
 
 def _format_cell(status: schemas.QuotaStatus, kind: QuotaKind) -> str:

@@ -1897,11 +1897,24 @@ class ModelReplica(TypedDict):
 
 
 @final
+class ModelUsage(TypedDict):
+    model: str
+    owner: str
+    project: str | None
+    member: str | None
+    requests: int
+    estimated_requests: int
+    prompt_tokens: int
+    completion_tokens: int
+
+
+@final
 class ModelView(TypedDict):
     name: str
     status: Literal['starting', 'ready', 'failing', 'stopped', 'unreachable', 'untrusted']
     open_requests: int
     replicas: list[ModelReplica]
+    usage: list[ModelUsage]
 
 
 @final
@@ -2460,6 +2473,8 @@ class Quota(TypedDict):
     bandwidth_bps: NotRequired[int | None]
     workloads: NotRequired[int | None]
     monthly_spend: NotRequired[float | None]
+    requests_per_minute: NotRequired[int | None]
+    tokens_per_minute: NotRequired[int | None]
     max_priority: NotRequired[int]
     grace_period_s: NotRequired[float]
 
@@ -3782,6 +3797,7 @@ class TokenScope(TypedDict):
             ]
         ]
     ]
+    models: NotRequired[list[str]]
 
 
 @final
@@ -4600,8 +4616,9 @@ class CostAdviceList(TypedDict):
 class CostReport(TypedDict):
     start: str
     end: str
-    by: Literal['application', 'task', 'project', 'provider', 'machine', 'peer', 'lease']
+    by: Literal['application', 'task', 'project', 'provider', 'machine', 'peer', 'lease', 'model']
     rows: list[CostRow]
+    models: NotRequired[list[ModelUsage]]
     row_count: int
     total: CostAmounts
     unpriced_providers: list[str]

@@ -1,4 +1,4 @@
-"""Cost reports: usage records summed by application, task, project, provider, machine, peer or peer lease."""
+"""Cost reports: usage records summed by application, task, project, provider, machine, peer, peer lease or model."""
 
 import asyncio
 from collections import defaultdict
@@ -30,6 +30,7 @@ from iarnet.models.cost import (
     to_milliseconds,
 )
 from iarnet.models.resources import Resources
+from iarnet.models.token_usage import HOUR_MS, ModelUsage
 from iarnet.store.interfaces.costs import CostRepository
 
 PRICE_HINT = (
@@ -108,6 +109,7 @@ class CostReport(Value):
     """The usage from `start` up to `end`, most expensive first.
 
     Attributes:
+        models: In a report by model, these replace `rows`. Its period is extended to whole hours.
         row_count: The number of rows before `limit` was applied.
         total: The sum of `usage` over all rows that are not `lent`.
         unpriced_providers: Those on which some of the usage had no price. `hint` then says how to set prices.
@@ -117,6 +119,7 @@ class CostReport(Value):
     end: Timestamp
     by: CostGrouping
     rows: list[CostRow]
+    models: list[ModelUsage] = []
     row_count: int
     total: CostAmounts
     unpriced_providers: list[str]
@@ -171,6 +174,8 @@ async def build_report(
     costs: CostRepository, selection: UsageFilter, by: CostGrouping, limit: int | None = None
 ) -> CostReport:
     """Return a report with at most `limit` rows. Raises `InvalidInput` if it would combine too many items."""
+    if by == "model":
+        return _assemble_model_report(await costs.sum_tokens(selection), selection.period, limit)
     own = await costs.sum_usage(selection, by)
     owners = await costs.sum_owner_usage(selection, by) if by in ("peer", "lease") else ()
     # Exact arithmetic on thousands of rows would hold up the event loop.
@@ -212,6 +217,12 @@ def _assemble_report(
         unpriced_providers=unpriced,
         hint=PRICE_HINT if unpriced else "",
     )
+
+
+def _assemble_model_report(models: Sequence[ModelUsage], period: Period, limit: int | None) -> CostReport:
+    hours = Period(period.start_ms // HOUR_MS * HOUR_MS, -(-period.end_ms // HOUR_MS) * HOUR_MS)
+    empty = _assemble_report((), (), period=hours, by="model", limit=None)
+    return empty.model_copy(update={"models": [*models[:limit]], "row_count": len(models)})
 
 
 def _add_by_key(sums: Iterable[UsageSum]) -> dict[CostKey, _Total]:

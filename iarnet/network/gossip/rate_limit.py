@@ -19,5 +19,9 @@ class TokenBucket:
         """Take `cost` units if they are available, and return whether they were."""
         if now < self.ready_at(cost):
             return False
-        self._full_at = max(self._full_at, now) + cost / self.rate
+        self.charge(now, cost)
         return True
+
+    def charge(self, now: float, cost: float) -> None:
+        """Take `cost` units even if they are not available. The debt delays later ones."""
+        self._full_at = max(self._full_at, now) + cost / self.rate

@@ -1,10 +1,11 @@
 """The interface of the storage of usage records."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from typing import Protocol
 
 from iarnet.models.cost import CostGrouping, PeerRecord, RecordPage, UsageFilter, UsageSum
+from iarnet.models.token_usage import ModelUsage, TokenCounts, TokenKey
 
 MAX_SUMS = 50_000
 """The most sums in one report, which bounds its memory and time."""
@@ -18,6 +19,12 @@ class CostRepository(Protocol):
 
     async def sum_owner_usage(self, selection: UsageFilter, grouping: CostGrouping) -> Sequence[UsageSum]:
         """Sum the records that were fetched from owners, as `sum_usage` does."""
+
+    async def add_tokens(self, writer: str, sequence: int, batch: Mapping[TokenKey, TokenCounts]) -> None:
+        """Add a batch that is not empty. Idempotent, if each writer numbers its batches upward from 1."""
+
+    async def sum_tokens(self, selection: UsageFilter, model: str | None = None) -> Sequence[ModelUsage]:
+        """Sum the tokens of one model or of all, in the hours that overlap the period, most tokens first."""
 
     async def get_monthly_spend(self, project: str) -> Decimal:
         """Return the cost of a project's leases in the current calendar month (UTC)."""

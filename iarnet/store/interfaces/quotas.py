@@ -24,6 +24,10 @@ class QuotaRepository(Protocol):
     async def save(self, project: str, quota: Quota) -> None:
         """Replace a project's quota. The default `Quota` removes it. Raises `NotFound`."""
 
+    async def get(self, project: str) -> Quota:
+        """Return a project's quota, which has no limits if none is stored."""
+        ...
+
     async def get_status(self, project: str) -> QuotaStatus:
         """Return a project's quota and use. Raises `NotFound`."""
         ...

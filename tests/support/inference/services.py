@@ -3,7 +3,9 @@
 from dataclasses import replace
 
 from api.context import ApiContext
+from iarnet.config.sharing import SharingSettings
 from iarnet.inference.catalog import ModelCatalog
+from iarnet.inference.meter import UsageMeter
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
 from iarnet.inference.services import InferenceServices
@@ -22,5 +24,8 @@ def add_inference_services(context: ApiContext) -> ApiContext:
         node=context.node,
     )
     catalog = ModelCatalog(replicas, network, network.calls)
-    router = ModelRouter(node=context.node, replicas=replicas, meter=None, members=network, calls=network.calls)
-    return replace(context, inference=InferenceServices(replicas=replicas, catalog=catalog, router=router))
+    meter = UsageMeter(context.store, context.clock, node=context.node, sharing=SharingSettings())
+    router = ModelRouter(node=context.node, replicas=replicas, meter=meter, members=network, calls=network.calls)
+    return replace(
+        context, inference=InferenceServices(replicas=replicas, catalog=catalog, router=router, meter=meter)
+    )

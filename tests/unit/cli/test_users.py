@@ -24,7 +24,7 @@ def test_service_account_gets_a_token_for_one_project(call: Callable[..., Result
     assert "--all-projects" in call(*create).stderr
     token = succeed(call(*create, "--project", "default")).removesuffix("\n")
     (listed,) = json.loads(succeed(call("admin", "tokens", "--json", "--token", token)))["tokens"]
-    assert listed["scope"] == {"projects": ["default"], "role": "viewer", "actions": []}
+    assert listed["scope"] == {"projects": ["default"], "role": "viewer", "actions": [], "models": []}
     assert "nightly" in succeed(call("admin", "tokens", "--all-users"))
     succeed(call("admin", "users", "disable", "pipeline"))
     assert call("admin", "tokens", "--token", token).exit_code != 0

@@ -2001,7 +2001,7 @@ export interface paths {
         };
         /**
          * List models
-         * @description Return the models of this node and those that members offer, with their replicas and open requests.
+         * @description Return the models of this node and those that members offer, with their replicas, open requests and usage.
          */
         get: operations["listModels"];
         put?: never;
@@ -2043,7 +2043,7 @@ export interface paths {
         };
         /**
          * Get a model
-         * @description Return a model with its replicas on all nodes. Its name may contain slashes.
+         * @description Return a model with its replicas on all nodes, and its usage. Its name may contain slashes.
          */
         get: operations["getModel"];
         put?: never;
@@ -7097,6 +7097,8 @@ export interface components {
         /**
          * ApiTokenBody
          * @description An API token. `user` is its owner; naming anyone but the caller needs `user.manage`.
+         *
+         *     Without `user`, a token for models that is created with the node's own token belongs to its project.
          */
         ApiTokenBody: {
             /**
@@ -11392,6 +11394,7 @@ export interface components {
          * @description The usage from `start` up to `end`, most expensive first.
          *
          *     Attributes:
+         *         models: In a report by model, these replace `rows`. Its period is extended to whole hours.
          *         row_count: The number of rows before `limit` was applied.
          *         total: The sum of `usage` over all rows that are not `lent`.
          *         unpriced_providers: Those on which some of the usage had no price. `hint` then says how to set prices.
@@ -11413,9 +11416,14 @@ export interface components {
              * By
              * @enum {string}
              */
-            by: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease";
+            by: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease" | "model";
             /** Rows */
             rows: components["schemas"]["CostRow"][];
+            /**
+             * Models
+             * @default []
+             */
+            models: components["schemas"]["ModelUsage"][];
             /** Row Count */
             row_count: number;
             total: components["schemas"]["CostAmounts"];
@@ -11926,6 +11934,8 @@ export interface components {
         /**
          * Credential
          * @description A session or an API token, without its secret. Only an API token has a `scope`.
+         *
+         *     `user` is empty for a token that belongs to its project. Such a token is always limited to models.
          */
         Credential: {
             /**
@@ -15804,12 +15814,44 @@ export interface components {
             open_requests: number;
         };
         /**
+         * ModelUsage
+         * @description The requests that one owner's model has answered, for a project of this node or for a member of the network.
+         *
+         *     Attributes:
+         *         owner: The name of the node that has answered.
+         *         project: Null for a member's requests. `NAME (deleted)` for a project that no longer exists.
+         *         member: The name of the node that has called this node's model.
+         *         estimated_requests: Those of `requests` whose tokens are estimated, because the engine did not report them.
+         */
+        ModelUsage: {
+            /**
+             * Model
+             * @example HuggingFaceTB/SmolLM2-135M-Instruct
+             */
+            model: string;
+            /** Owner */
+            owner: string;
+            /** Project */
+            project: string | null;
+            /** Member */
+            member: string | null;
+            /** Requests */
+            requests: number;
+            /** Estimated Requests */
+            estimated_requests: number;
+            /** Prompt Tokens */
+            prompt_tokens: number;
+            /** Completion Tokens */
+            completion_tokens: number;
+        };
+        /**
          * ModelView
          * @description An AI model with its replicas on all nodes.
          *
          *     Attributes:
          *         status: `ready` if a replica is, or else the status of the one that is closest to that.
          *         open_requests: The sum over its replicas.
+         *         usage: Its part of the caller's cost report by model, for the current month (UTC).
          */
         ModelView: {
             /**
@@ -15826,6 +15868,8 @@ export interface components {
             open_requests: number;
             /** Replicas */
             replicas: components["schemas"]["ModelReplica"][];
+            /** Usage */
+            usage: components["schemas"]["ModelUsage"][];
         };
         /**
          * Move
@@ -18974,6 +19018,8 @@ export interface components {
          *         bandwidth_bps: Bits per second in each direction.
          *         workloads: Replicas of applications, and active tasks, claims and allocations.
          *         monthly_spend: The cost per calendar month (UTC), in the currency of the providers' prices.
+         *         requests_per_minute: Requests to models. Beyond it, they are refused with 429; no work is stopped.
+         *         tokens_per_minute: The prompt and completion tokens of those requests.
          *         max_priority: The highest priority that its work has against that of other projects.
          *         grace_period_s: How long it may exceed a limit before work is stopped.
          */
@@ -18998,6 +19044,10 @@ export interface components {
             workloads: number | null;
             /** Monthly Spend */
             monthly_spend: number | null;
+            /** Requests Per Minute */
+            requests_per_minute: number | null;
+            /** Tokens Per Minute */
+            tokens_per_minute: number | null;
             /**
              * Max Priority
              * @default 0
@@ -23645,6 +23695,7 @@ export interface components {
          *         projects: Null for all projects, and for the node.
          *         role: Allows this role's actions. Without `role` and `actions`, all actions are allowed.
          *         actions: Allows these actions.
+         *         models: Allows calls of these models below `/v1/`, in exactly one project, and nothing else.
          */
         TokenScope: {
             /** Projects */
@@ -23656,6 +23707,11 @@ export interface components {
              * @default []
              */
             actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "model.call" | "model.manage" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            /**
+             * Models
+             * @default []
+             */
+            models: string[];
         };
         /**
          * Topology
@@ -25336,6 +25392,7 @@ export interface components {
          *         projects: Null for all projects, and for the node.
          *         role: Allows this role's actions. Without `role` and `actions`, all actions are allowed.
          *         actions: Allows these actions.
+         *         models: Allows calls of these models below `/v1/`, in exactly one project, and nothing else.
          */
         TokenScopeInput: {
             /** Projects */
@@ -25347,6 +25404,11 @@ export interface components {
              * @default []
              */
             actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "model.call" | "model.manage" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.exec" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            /**
+             * Models
+             * @default []
+             */
+            models?: string[];
         };
         /**
          * CloudSettings
@@ -25497,6 +25559,8 @@ export interface components {
          *         bandwidth_bps: Bits per second in each direction.
          *         workloads: Replicas of applications, and active tasks, claims and allocations.
          *         monthly_spend: The cost per calendar month (UTC), in the currency of the providers' prices.
+         *         requests_per_minute: Requests to models. Beyond it, they are refused with 429; no work is stopped.
+         *         tokens_per_minute: The prompt and completion tokens of those requests.
          *         max_priority: The highest priority that its work has against that of other projects.
          *         grace_period_s: How long it may exceed a limit before work is stopped.
          */
@@ -25521,6 +25585,10 @@ export interface components {
             workloads?: number | null;
             /** Monthly Spend */
             monthly_spend?: number | null;
+            /** Requests Per Minute */
+            requests_per_minute?: number | null;
+            /** Tokens Per Minute */
+            tokens_per_minute?: number | null;
             /**
              * Max Priority
              * @default 0
@@ -34244,8 +34312,8 @@ export interface operations {
     getCostReport: {
         parameters: {
             query?: {
-                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
-                by?: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease";
+                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. `model` lists the requests and tokens of AI models in `models`. */
+                by?: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease" | "model";
                 /** @description The most rows to return. */
                 limit?: number;
                 /** @description Defaults to the start of the month (UTC) in which the period ends. */
@@ -34276,8 +34344,8 @@ export interface operations {
     exportCostReport: {
         parameters: {
             query?: {
-                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
-                by?: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease";
+                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `project` adds each project's statement to the report. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. `model` lists the requests and tokens of AI models in `models`. */
+                by?: "application" | "task" | "project" | "provider" | "machine" | "peer" | "lease" | "model";
                 /** @description Defaults to the start of the month (UTC) in which the period ends. */
                 start?: string;
                 /** @description Not included. Defaults to now. */

@@ -6,7 +6,6 @@ import httpx
 import pytest
 
 from api.context import ApiContext
-from iarnet.access.identity.api_tokens import create_model_key
 from tests.support.users import PASSWORD, add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
 
@@ -145,11 +144,11 @@ async def test_token_for_models_needs_one_project_and_an_owner_who_may_call(
     assert (await create_token(api, ada, FOR_MODELS)).status_code == 400
 
 
-async def test_model_key_ends_with_its_project(context: ApiContext) -> None:
+async def test_token_without_a_user_ends_with_its_project(api: httpx.AsyncClient, context: ApiContext) -> None:
     store, verifier = context.store, context.identity.verifier
     await store.projects.create("vision")
     keys = [
-        (await create_model_key(store, context.clock, project=project, models=["small"], description="shop"))[1]
+        (await create_token(api, context.token, FOR_MODELS | {"projects": [project]})).json()["token"]
         for project in ("vision", "default")
     ]
     assert all([await verifier.authenticate(key) for key in keys])

@@ -35,12 +35,13 @@ import {
   useDays,
 } from "./CostParts";
 import { useT } from "./locales";
+import { ModelUsageTable } from "./ModelUsageTable";
 import { toPeriod } from "./periods";
 import { Statement } from "./Statement";
 
 type Report = Schemas["CostReport"];
 
-const GROUPINGS = ["application", "task", "project", "provider", "machine", "peer", "lease"] as const;
+const GROUPINGS = ["application", "task", "project", "provider", "machine", "peer", "lease", "model"] as const;
 const ROWS = 200;
 const TILES = [
   ["core_hours", Cpu],
@@ -109,6 +110,7 @@ function ReportDetails({ report }: { report: Report }) {
   const t = useT();
   const { rows, total, unpriced_providers: unpriced } = report;
   const hasLent = rows.some(({ direction }) => direction === "lent");
+  if (report.by === "model") return <ReportCard report={report} />;
   return (
     <>
       <StatGrid>
@@ -130,16 +132,25 @@ function ReportDetails({ report }: { report: Report }) {
           </p>
         </Alert>
       )}
-      <Card>
-        {rows.length ? <ReportTable report={report} /> : <EmptyState icon={Coins} title={t("report.empty")} />}
-        {report.row_count > rows.length && (
-          <p className="border-t px-4 py-2 text-xs text-muted">
-            {t("report.truncated", { shown: rows.length, total: report.row_count })}
-          </p>
-        )}
-      </Card>
+      <ReportCard report={report} />
       {rows.map((row) => row.charges.length > 0 && <Statement key={row.project} report={report} row={row} />)}
     </>
+  );
+}
+
+function ReportCard({ report }: { report: Report }) {
+  const t = useT();
+  const shown = report.rows.length + report.models.length;
+  const table = report.by === "model" ? <ModelUsageTable usage={report.models} /> : <ReportTable report={report} />;
+  return (
+    <Card>
+      {shown ? table : <EmptyState icon={Coins} title={t("report.empty")} />}
+      {report.row_count > shown && (
+        <p className="border-t px-4 py-2 text-xs text-muted">
+          {t("report.truncated", { shown, total: report.row_count })}
+        </p>
+      )}
+    </Card>
   );
 }
 

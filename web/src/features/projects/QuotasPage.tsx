@@ -18,7 +18,7 @@ import {
   Page,
   QueryState,
 } from "@/components";
-import { formatDateTime, formatDuration } from "@/lib/format";
+import { formatDateTime, formatDuration, formatNumber } from "@/lib/format";
 import { useT } from "./locales";
 import { ProjectsHeader } from "./ProjectsHeader";
 import {
@@ -26,6 +26,7 @@ import {
   buildQuotaCommand,
   fillQuotaForm,
   formatQuotaAmount,
+  MODEL_RATES,
   QUOTA_KINDS,
   type QuotaForm,
   type QuotaKind,
@@ -80,6 +81,15 @@ function QuotaCard({ status, onEdit }: { status: Status; onEdit: () => void }) {
         {QUOTA_KINDS.map((kind) => (
           <QuotaMeter key={kind} status={status} kind={kind} />
         ))}
+        {MODEL_RATES.map(
+          (rate) =>
+            quota[rate] !== null && (
+              <div key={rate} data-quota={rate} className="flex flex-col gap-1.5">
+                <p className="text-xs text-muted">{t(`fields.${rate}`)}</p>
+                <p className="text-[13px] font-medium tabular-nums">{formatNumber(quota[rate], 0)}</p>
+              </div>
+            ),
+        )}
         {exceeded.length > 0 && (
           <Alert
             tone="danger"
@@ -149,6 +159,11 @@ function QuotaDialog({ status: { project, quota }, onClose }: { status: Status; 
               step={kind === "workloads" ? 1 : "any"}
               placeholder={t("quotas.unlimited")}
             />
+          </Field>
+        ))}
+        {MODEL_RATES.map((rate) => (
+          <Field key={rate} label={t(`fields.${rate}`)}>
+            <Input {...bind(rate)} min={1} step={1} placeholder={t("quotas.unlimited")} />
           </Field>
         ))}
         <Field label={t("quotas.priority")} hint={t("quotas.priorityHint")}>

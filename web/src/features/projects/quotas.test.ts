@@ -9,6 +9,8 @@ const quota = {
   bandwidth_bps: 1_500_000,
   workloads: 20,
   monthly_spend: 12.34,
+  requests_per_minute: null,
+  tokens_per_minute: 6000,
   max_priority: -5,
   grace_period_s: 0.5,
 };

@@ -20,6 +20,9 @@ const UNITS: Record<QuotaKind, { scale: number; flag: string; suffix?: string }>
 
 export const QUOTA_KINDS = Object.keys(UNITS) as QuotaKind[];
 
+/** The limits on calls of models. They refuse requests, and have no use to show. */
+export const MODEL_RATES = ["requests_per_minute", "tokens_per_minute"] as const;
+
 /** Format an amount that is given in the API's unit. */
 export function formatQuotaAmount(kind: QuotaKind, amount: number): string {
   if (kind === "cpu_millis") return formatCores(amount / 1000);
@@ -32,6 +35,7 @@ export function fillQuotaForm(quota: Quota): QuotaForm {
   const limits = QUOTA_KINDS.map((kind) => [kind, quota[kind] === null ? "" : String(quota[kind] / UNITS[kind].scale)]);
   return {
     ...Object.fromEntries(limits),
+    ...Object.fromEntries(MODEL_RATES.map((rate) => [rate, String(quota[rate] ?? "")])),
     max_priority: String(quota.max_priority),
     grace_period_s: String(quota.grace_period_s),
   };
@@ -45,6 +49,7 @@ export function buildQuota(form: QuotaForm): Quota {
   });
   return {
     ...Object.fromEntries(limits),
+    ...Object.fromEntries(MODEL_RATES.map((rate) => [rate, form[rate] === "" ? null : Number(form[rate])])),
     max_priority: Number(form.max_priority),
     grace_period_s: Number(form.grace_period_s),
   };
@@ -62,6 +67,7 @@ export function buildQuotaCommand(project: string, form: QuotaForm): string[] {
     "set",
     project,
     ...limits,
+    ...MODEL_RATES.flatMap((rate) => [`--${rate.replaceAll("_", "-")}`, form[rate] || "none"]),
     "--max-priority",
     form.max_priority,
     "--grace-period",

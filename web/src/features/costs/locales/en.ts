@@ -53,6 +53,16 @@ export const en = {
     peer: "Peer",
     machine: "Cloud machine",
     lease: "Peer lease",
+    model: "Model",
+  },
+  models: {
+    title: "Usage of models",
+    owner: "Owner",
+    caller: "Project or peer",
+    requests: "Requests",
+    prompt_tokens: "Prompt tokens",
+    completion_tokens: "Completion tokens",
+    estimated: "Requests with estimated tokens: {{total}}",
   },
   advice: {
     title: "Advice",

@@ -56,6 +56,16 @@ export const zh: Translation<typeof en> = {
     peer: "对等节点",
     machine: "云主机",
     lease: "对等节点租约",
+    model: "模型",
+  },
+  models: {
+    title: "模型用量",
+    owner: "所有者",
+    caller: "项目或对等节点",
+    requests: "请求数",
+    prompt_tokens: "输入 token 数",
+    completion_tokens: "输出 token 数",
+    estimated: "token 数为估算值的请求：{{total}}",
   },
   advice: {
     title: "优化建议",

@@ -53,5 +53,7 @@ export const en = {
     bandwidth_bps: "Bandwidth (Mbit/s)",
     workloads: "Workloads",
     monthly_spend: "Monthly spend",
+    requests_per_minute: "Model requests per minute",
+    tokens_per_minute: "Model tokens per minute",
   },
 };

@@ -55,5 +55,7 @@ export const zh: Translation<typeof en> = {
     bandwidth_bps: "带宽（Mbit/s）",
     workloads: "工作负载数量",
     monthly_spend: "每月支出",
+    requests_per_minute: "每分钟模型请求数",
+    tokens_per_minute: "每分钟模型 token 数",
   },
 };
