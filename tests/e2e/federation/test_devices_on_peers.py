@@ -21,7 +21,7 @@ def get_gpu_share(node: NodeProcess, provider_id: str) -> int:
 def test_borrower_sees_and_uses_what_the_owner_lends(tmp_path: Path, repositories: Path, docker_url: str) -> None:
     dev = tmp_path / "dev"
     devices = create_device(dev, "gpu0"), create_device(dev, "gpu1", model="T4"), create_device(dev, "fpga0", "fpga")
-    settings = configure_devices(*devices) | {"IARNET_AGENT__SUPPORTED_MODELS": "llama-3"}
+    settings = configure_devices(*devices)
     with create_cluster(tmp_path / "nodes") as cluster:
         owner, borrower = cluster.add_node_with_engine(None, [IMAGE], **settings), cluster.add_node()
         owner.extra["IARNET_SHARING__IMAGES"] = IMAGE
@@ -30,7 +30,6 @@ def test_borrower_sees_and_uses_what_the_owner_lends(tmp_path: Path, repositorie
         assert {id: each["is_lent"] for id, each in seen.items()} == {"gpu0": True, "gpu1": True, "fpga0": False}
         resources = borrower.api("GET", "/api/discovery/nodes").json()["nodes"][1]["resources"]
         assert [gpu["name"] for gpu in resources["gpus"]] == ["A100", "T4"]
-        assert resources["supported_models"] == ["llama-3"]
         refused = borrower.api(
             "POST", "/api/v1/tasks", {"tasks": [describe_holder(0, devices={"counts": {"fpga": 1}})]}
         )

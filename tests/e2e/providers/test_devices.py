@@ -38,7 +38,7 @@ def dev(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str, dev: Path) -> Iterator[NodeProcess]:
     gpus = create_device(dev, "gpu0", model="T4", memory="16Gi"), create_device(dev, "gpu1")
     settings = configure_devices(*gpus, create_device(dev, "fpga0", "fpga"))
-    settings |= {"IARNET_AGENT__SUPPORTED_MODELS": "llama-3", "IARNET_GATEWAY__ENABLED": "false"}
+    settings |= {"IARNET_AGENT__SUPPORTED_MODELS": "without-server", "IARNET_GATEWAY__ENABLED": "false"}
     with run_node(tmp_path_factory.mktemp("node"), docker_url, **settings) as made:
         yield made
 
@@ -84,7 +84,7 @@ def test_whole_gpu_waits_while_the_free_shares_are_on_different_gpus(node: NodeP
     assert f"task {small} (0.5)" in " ".join(node.ok("providers", "gpus").out.split())
     status = node.api("GET", "/status").json()
     assert [(gpu["name"], gpu["allocated"]) for gpu in status["gpus"]] == [("T4", 0.5), ("A100", 0.5)]
-    assert (status["status"], status["health"], status["supported_models"]) == ("Online", "healthy", ["llama-3"])
+    assert (status["status"], status["health"], status["supported_models"]) == ("Online", "healthy", [])
 
     stop_tasks(node, large)
     wait_for_output(node, whole, "gpu1")

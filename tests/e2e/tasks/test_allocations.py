@@ -10,6 +10,7 @@ import pytest
 
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from tests.e2e.federation.test_peer_provider import Pair
+from tests.support.inference.fake_engine import run_fake_engine
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.tasks import IMAGE, MIB, describe_script, get_task, read_output, submit, wait_for_end
@@ -41,7 +42,6 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
             IARNET_SHARING__IMAGES=IMAGE,
             IARNET_SHARING__MAX_ALLOCATION_S=str(_LENDER_LIMIT_S),
             IARNET_SHARING__GPU="1",
-            IARNET_AGENT__SUPPORTED_MODELS='["llama"]',
             IARNET_DEVICES='[{"id": "gpu0", "kind": "gpu", "model": "A100", "paths": ["/dev/zero"]}]',
         )
         yield Pair(controller, lender, stack.enter_context(sweeping_client(docker_url, lender.name)), docker_url)
@@ -160,10 +160,30 @@ def test_pool_sums_its_nodes_and_restricts_an_application(pair: Pair, repositori
     node.ok("providers", "pools", "rm", "far", "--yes")
 
 
+@pytest.fixture
+def lender_model(pair: Pair) -> Iterator[None]:
+    """Serve the model `llama` on the lender, and wait until the controller's placement knows of it."""
+
+    def is_known() -> bool:
+        state = pair.controller.api("GET", f"/api/v1/providers/{pair.lender.name}").json()
+        return bool(state["info"]["supported_models"] == ["llama"])
+
+    with run_fake_engine(["llama"]) as engine:
+        pair.lender.ok("models", "attach", engine.url)
+        until(is_known, "the lender's provider has the model")
+        yield
+
+
+@pytest.mark.usefixtures("lender_model")
 def test_allocation_is_released_at_its_owner_and_moves_when_that_is_lost(pair: Pair) -> None:
     borrower, owner = pair.controller, pair.lender
     first = allocate(borrower, "--prefer-model", "llama")
     assert (first["node_name"], get_reserved_mib(owner)) == (owner.name, 100)
+    assert (first["model"], "iarnet network trust add" in first["model_message"]) == (None, True)
+    borrower.ok("network", "trust", "add", owner.name)
+    shown = borrower.ok("providers", "allocations", "show", first["allocation_id"]).out
+    assert (f"llama on {owner.name}" in shown, f"{borrower.url}/v1" in shown) == (True, True)
+    borrower.ok("network", "trust", "rm", owner.name)
     borrower.ok("providers", "allocations", "release", first["allocation_id"])
     assert (get_allocation(borrower, first)["status"], get_reserved_mib(owner)) == ("released", 0)
 
