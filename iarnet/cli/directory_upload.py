@@ -5,8 +5,8 @@ import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
+from typing import TYPE_CHECKING
 
-from iarnet.cli.client import ApiClient
 from iarnet.cli.directory_files import (
     ENV_FILES,
     IGNORE_FILE,
@@ -23,6 +23,9 @@ from iarnet.errors import InvalidInput, SourceTooLarge
 from iarnet.models.quantity import format_size
 from iarnet.sources.generated_commits import begin_object_hash
 
+if TYPE_CHECKING:
+    from iarnet.cli.client import ApiClient
+
 _READ_BYTES = 1 << 20
 # An interruption loses at most one request.
 _REQUEST_BYTES = 8 << 20
@@ -30,7 +33,7 @@ _NAMED_PATHS = 5
 _DEPLOYED_ENV_FILES = (".env.production", ".env.prod", ".env.staging")
 
 
-def upload_directory(session: CliSession, client: ApiClient, root: Path, *, is_task: bool = False) -> str:
+def upload_directory(session: CliSession, client: "ApiClient", root: Path, *, is_task: bool = False) -> str:
     """Upload the code of an application or a task to the client's project, say what is sent, and return its commit.
 
     Raises:

@@ -11,11 +11,11 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields
 from iarnet.errors import IarnetError, NodeUnreachable
-from iarnet.models.task import Task
 from iarnet.models.task_files import TaskFile
 
 if TYPE_CHECKING:
     from iarnet.cli.client import ApiClient
+    from iarnet.models.task import Task
 
 T = TypeVar("T")
 
@@ -43,13 +43,13 @@ class TaskClient:
         self._client = session.client
         self._failing_since: float | None = None
 
-    def submit(self, specs: Sequence[SpecFields], key: str) -> list[Task]:
+    def submit(self, specs: Sequence[SpecFields], key: str) -> list["Task"]:
         """Submit tasks under an idempotency key, and return them. Raises the node's error."""
         import httpx
 
-        def post(client: "ApiClient") -> list[Task]:
+        def post(client: "ApiClient") -> list["Task"]:
             found = client.with_idempotency_key(key).post("tasks", body={"tasks": specs})
-            return [Task.model_validate(task, extra="ignore") for task in found["tasks"]]
+            return [parse_task(task) for task in found["tasks"]]
 
         try:
             return post(self._client)
@@ -63,20 +63,20 @@ class TaskClient:
         """Request that a task stops."""
         self._repeat(lambda client: client.post("tasks", task_id, "stop"), f"Run `iarnet tasks stop {task_id}`.")
 
-    def wait(self, task_id: str) -> Task:
+    def wait(self, task_id: str) -> "Task":
         """Return a task once it has finished."""
         hint = f"The task continues. Run `iarnet tasks wait {task_id}` later."
         while True:
             found = self._repeat(lambda client: client.get("tasks", task_id, wait_s=_WAIT_S), hint)
             if found["finished_at"]:
-                return Task.model_validate(found, extra="ignore")
+                return parse_task(found)
 
-    def collect_outputs(self, task_id: str, attempt: int) -> Iterator[Task]:
+    def collect_outputs(self, task_id: str, attempt: int) -> Iterator["Task"]:
         """Have a finished task's outputs collected again, and yield the task until that has ended."""
         hint = f"Run `iarnet tasks download {task_id}` later."
         found = self._repeat(lambda client: client.post("tasks", task_id, "collect", attempt=attempt), hint)
         while True:
-            yield (task := Task.model_validate(found, extra="ignore"))
+            yield (task := parse_task(found))
             if not any(each.outputs and each.outputs.is_collecting for each in task.attempts):
                 return
             time.sleep(_RETRY_DELAY_S)
@@ -169,6 +169,14 @@ class TaskClient:
             error.hint = hint
             raise error
         time.sleep(_RETRY_DELAY_S)
+
+
+def parse_task(data: schemas.Task) -> "Task":
+    """Return the model of a task in a response."""
+    # Imported lazily, so that `iarnet run` loads the models while the node is already starting its task.
+    from iarnet.models.task import Task
+
+    return Task.model_validate(data, extra="ignore")
 
 
 def _is_outage(error: IarnetError) -> bool:

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_client import TaskClient
@@ -13,9 +13,11 @@ from iarnet.cli.task_transfer import translate_os_errors
 from iarnet.cli.transfers import PartialFile, StatusLine, has_content, show_progress
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.quantity import format_size
-from iarnet.models.task import Task
 from iarnet.models.task_files import TaskFile, is_safe_path
 from iarnet.providers.file_archive import arrange_files
+
+if TYPE_CHECKING:
+    from iarnet.models.task import Task
 
 # Reading this much between two missing files is faster than another request.
 _MAX_GAP_BYTES = 1024 * 1024
@@ -38,7 +40,7 @@ class MissingFile(NamedTuple):
         return self.offset + self.partial.size_bytes
 
 
-def save_outputs(session: CliSession, tasks: Sequence[Task], directory: Path, *, by_name: bool = False) -> None:
+def save_outputs(session: CliSession, tasks: Sequence["Task"], directory: Path, *, by_name: bool = False) -> None:
     """Download the outputs that finished tasks have. Elements of an array get subdirectories named by their index.
 
     With `by_name`, each task or array first gets a subdirectory with its name, or without one, the task's ID.
@@ -51,7 +53,7 @@ def save_outputs(session: CliSession, tasks: Sequence[Task], directory: Path, *,
 
 
 def download_outputs(
-    session: CliSession, task: Task, directory: Path, path: str = "", attempt: int | None = None
+    session: CliSession, task: "Task", directory: Path, path: str = "", attempt: int | None = None
 ) -> list[TaskFile]:
     """Download a task's outputs, or the file at `path` among them, into a directory, and return the files.
 
@@ -87,7 +89,7 @@ def download_outputs(
     return files
 
 
-def report_skipped_outputs(session: CliSession, task: Task, attempt: int | None = None) -> None:
+def report_skipped_outputs(session: CliSession, task: "Task", attempt: int | None = None) -> None:
     """Print a warning if entries of the task's output directory were not kept."""
     if (source := task.find_output_attempt(attempt)) and (outputs := source.outputs) and outputs.skipped:
         more = outputs.skipped_count - len(outputs.skipped)
@@ -122,7 +124,7 @@ def _lacks_permission(target: Path, file: TaskFile) -> bool:
     return file.is_executable and not os.access(target, os.X_OK)
 
 
-def _collect_again(session: CliSession, client: TaskClient, task: Task, attempt: int) -> Task:
+def _collect_again(session: CliSession, client: TaskClient, task: "Task", attempt: int) -> "Task":
     with closing(StatusLine(session.output)) as status:
         for each in client.collect_outputs(task.id, attempt):
             if (task := each).message and not session.output.json:
@@ -131,7 +133,7 @@ def _collect_again(session: CliSession, client: TaskClient, task: Task, attempt:
 
 
 def _fetch_missing(
-    session: CliSession, client: TaskClient, task: Task, attempt: int | None, missing: Sequence[MissingFile]
+    session: CliSession, client: TaskClient, task: "Task", attempt: int | None, missing: Sequence[MissingFile]
 ) -> None:
     total, done = sum(each.partial.size_bytes for each in missing), sum(each.partial.position for each in missing)
     with show_progress(session.output, "Downloading", total, done) as advance:

@@ -4,14 +4,17 @@ import json
 import shutil
 import sys
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from iarnet.cli.output import ConsoleOutput, replace_control_characters
 from iarnet.cli.rest import schemas
-from iarnet.cli.task_client import TaskEvent
+from iarnet.cli.task_client import TaskEvent, parse_task
 from iarnet.cli.transfers import StatusLine
 from iarnet.models.listen_address import ALL_INTERFACES
 from iarnet.models.quantity import format_size
-from iarnet.models.task import COLLECTING_MESSAGE, Task, TaskError
+
+if TYPE_CHECKING:
+    from iarnet.models.task import Task, TaskError
 
 _ERASE_PREVIOUS_LINE = "\x1b[F\x1b[K"
 
@@ -23,7 +26,7 @@ class TaskPrinter:
         tasks: The latest known state of each task, by ID.
     """
 
-    def __init__(self, output: ConsoleOutput, tasks: Sequence[Task], after: int = 0) -> None:
+    def __init__(self, output: ConsoleOutput, tasks: Sequence["Task"], after: int = 0) -> None:
         self.tasks = {task.id: task for task in tasks}
         self._output = output
         self._prefixes = {task.id: f"{format_task_label(task)} | " if tasks[1:] else "" for task in tasks}
@@ -40,7 +43,7 @@ class TaskPrinter:
         if "offset" in event.data:
             self._report_dropped_output(event.task_id, event.data)
         else:
-            self.tasks[event.task_id] = Task.model_validate(event.data, extra="ignore")
+            self.tasks[event.task_id] = parse_task(event.data)
         if self._output.json:
             self._output.print_json_line({"event": event.name, "task_id": event.task_id, **event.data})
         elif "offset" in event.data:
@@ -71,7 +74,9 @@ class TaskPrinter:
         stream.write(f"{text}\n")
         stream.flush()
 
-    def _print_progress(self, task: Task) -> None:
+    def _print_progress(self, task: "Task") -> None:
+        from iarnet.models.task import COLLECTING_MESSAGE
+
         prefix, self._progress_of = self._prefixes[task.id], None
         for attempt in task.attempts[:-1] if task.is_finished else task.attempts:
             if attempt.finished_at and attempt.error and (task.id, attempt.number) not in self._reported_attempts:
@@ -98,18 +103,18 @@ def compute_start_offset(line: schemas.TaskLogLine) -> int:
     return int(line["offset"]) - len(line["text"].encode(errors="replace")) - 1
 
 
-def format_ports(task: Task) -> str:
+def format_ports(task: "Task") -> str:
     """Return the ports that a running task publishes, as in `0.0.0.0:29999 -> 80`, or ""."""
     ports = task.active_attempt.ports if task.active_attempt else ()
     return ", ".join(f"{port.host_ip or ALL_INTERFACES}:{port.host_port} -> {port.port}" for port in ports)
 
 
-def format_task_label(task: Task) -> str:
+def format_task_label(task: "Task") -> str:
     """Return a task's name or ID, or for an element of an array, its name and index, as in `resize[3]`."""
     return f"{task.spec.name or 'task'}[{task.index}]" if task.spec.count > 1 else task.spec.name or task.id
 
 
-def print_failures(output: ConsoleOutput, tasks: Sequence[Task]) -> None:
+def print_failures(output: ConsoleOutput, tasks: Sequence["Task"]) -> None:
     """Print to stderr why each finished task did not succeed, and for several tasks, how many did."""
     for task, error in ((each, found) for each in tasks for found in _list_errors(each)):
         if output.json:
@@ -124,7 +129,7 @@ def print_failures(output: ConsoleOutput, tasks: Sequence[Task]) -> None:
         output.print_note(f"{sum(task.state == 'succeeded' for task in tasks)} of {len(tasks)} tasks succeeded.")
 
 
-def _list_errors(task: Task) -> list[TaskError]:
+def _list_errors(task: "Task") -> list["TaskError"]:
     if task.state == "succeeded":
         return []
     errors = (task.error, *(each.outputs.error for each in reversed(task.attempts) if each.outputs))

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from secrets import token_hex
 from threading import Event, Thread
-from typing import Annotated, NoReturn
+from typing import TYPE_CHECKING, Annotated, NoReturn
 
 import typer
 
@@ -18,7 +18,9 @@ from iarnet.cli.task_fields import SpecFields
 from iarnet.cli.task_output import TaskPrinter, print_failures
 from iarnet.cli.task_transfer import create_output_directory
 from iarnet.errors import IarnetError, InvalidInput
-from iarnet.models.task import GANG_FAILED_CODE, Task
+
+if TYPE_CHECKING:
+    from iarnet.models.task import Task
 
 _MAX_EXIT_CODE = 255
 
@@ -56,12 +58,12 @@ def submit_detached(session: CliSession, specs: Sequence[SpecFields], key: str |
     session.output.print_result({"tasks": tasks}, "\n".join(task.id for task in tasks))
 
 
-def run_attached(session: CliSession, specs: Sequence[SpecFields], key: str | None) -> list[Task]:
+def run_attached(session: CliSession, specs: Sequence[SpecFields], key: str | None) -> list["Task"]:
     """Submit specs under an idempotency key, and continue as `attach_to_tasks`."""
     return attach_to_tasks(session, lambda: TaskClient(session).submit(specs, _choose_key(key)))
 
 
-def attach_to_tasks(session: CliSession, submit: Callable[[], list[Task]]) -> list[Task]:
+def attach_to_tasks(session: CliSession, submit: Callable[[], list["Task"]]) -> list["Task"]:
     """Call `submit`, print the output of its tasks, and return them once all have finished.
 
     The first Ctrl-C stops the tasks. The second one, or a closed standard output, exits and leaves them alone.
@@ -86,14 +88,14 @@ def attach_to_tasks(session: CliSession, submit: Callable[[], list[Task]]) -> li
     return finished
 
 
-def exit_with_result(session: CliSession, tasks: Sequence[Task]) -> NoReturn:
+def exit_with_result(session: CliSession, tasks: Sequence["Task"]) -> NoReturn:
     """Report the tasks that did not succeed, and exit with the code of the first one that failed by itself."""
     print_failures(session.output, tasks)
     codes = map(get_exit_code, sorted(tasks, key=_failed_with_another))
     raise typer.Exit(next(filter(None, codes), exit_codes.EXIT_OK))
 
 
-def get_exit_code(task: Task) -> int:
+def get_exit_code(task: "Task") -> int:
     """Return the exit code for a finished task. It is 0 only if the task succeeded, whatever its program returned."""
     if task.attempts and task.attempts[-1].was_preempted and task.state == "failed":
         return exit_codes.EXIT_TASK_STOPPED
@@ -107,7 +109,9 @@ def get_exit_code(task: Task) -> int:
     return codes.get(task.state, exit_codes.EXIT_TASK_ERROR)
 
 
-def _failed_with_another(task: Task) -> bool:
+def _failed_with_another(task: "Task") -> bool:
+    from iarnet.models.task import GANG_FAILED_CODE
+
     return task.state == "skipped" or (task.error is not None and task.error.code == GANG_FAILED_CODE)
 
 
@@ -133,7 +137,7 @@ def _defer_first_interrupt() -> Iterator[Event]:
 
 
 def _stop_when_interrupted(
-    session: CliSession, client: TaskClient, tasks: Sequence[Task], interrupted: Event
+    session: CliSession, client: TaskClient, tasks: Sequence["Task"], interrupted: Event
 ) -> None:
     interrupted.wait()
     session.output.print_note("Stopping. Press Ctrl-C again to detach.", style="yellow")
@@ -145,7 +149,7 @@ def _stop_when_interrupted(
         session.output.print_error(error)
 
 
-def _detach(session: CliSession, tasks: Sequence[Task], code: int) -> NoReturn:
+def _detach(session: CliSession, tasks: Sequence["Task"], code: int) -> NoReturn:
     command = "ls" if tasks[1:] else f"show {tasks[0].id}"
     session.output.print_note(f"Detached. Work may still be running; see `iarnet tasks {command}`.")
     raise typer.Exit(code)

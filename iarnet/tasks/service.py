@@ -191,7 +191,9 @@ class TaskService:
                 shown, pause = status, _MIN_POLL_S
             if task.is_finished:
                 return
-            await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
+            # A start usually ends within a second, and the first output follows it at once.
+            growth = 1.05 if task.state == "starting" else 1.5
+            await asyncio.sleep(pause := min(pause * growth, _MAX_POLL_S))
 
     @property
     def controller(self) -> Controller:

@@ -34,3 +34,9 @@ def test_status_imports_few_modules(node: RunningNode, command: str, limit: int,
     assert modules & SLOW_MODULES == set()
     assert uses_parser or "pydantic" not in modules
     assert len(modules) <= limit
+
+
+def test_run_defers_the_task_models_and_the_client() -> None:
+    program = "import sys, iarnet.cli.commands.run, iarnet.cli.directory_upload; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert set(done.stdout.split()) & {"iarnet.models.task", "httpx"} == set()
