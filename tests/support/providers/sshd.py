@@ -77,6 +77,7 @@ class Sshd:
             "StrictModes": "no",
             "UsePAM": "no",
             "PidFile": "none",
+            "Subsystem": "sftp /usr/lib/openssh/sftp-server",  # for `scp`
         }
         options = [argument for key, value in settings.items() for argument in ("-o", f"{key}={value}")]
         log = self._directory / "sshd.log"
