@@ -15,6 +15,7 @@ from iarnet.errors import (
     IarnetError,
     NodeUnreachable,
     NotFound,
+    ProviderError,
     ServiceError,
     ServiceUnavailable,
     TooManyRequests,
@@ -37,6 +38,7 @@ _LOAD_LIFETIME_S = 10.0
 # Every replica would reject the request. Engines respond with 501 to a route that their model does not support.
 _REJECTION_STATUSES = {400: 400, 413: 413, 422: 422, 501: 400}
 _MAX_REASONS = 5
+_MAX_KNOWN_MODELS = 10_000
 
 log = structlog.get_logger()
 
@@ -107,6 +109,8 @@ class ModelRouter:
 
     def list_models(self) -> dict[str, list[str]]:
         """Return the names of the owners of each model that a request can be sent to now."""
+        if len(self._known_owners) > _MAX_KNOWN_MODELS:
+            self._known_owners.clear()
         owners = defaultdict[str, set[str]](set)
         for replica in self._replicas.list_replicas():
             if replica.status == "ready":
@@ -252,7 +256,10 @@ class ModelRouter:
         self._loads[target.key] = load, loop_time()
 
     def _note_failure(self, target: _Target, error: IarnetError) -> _Reason:
-        retry_after_s = error.retry_after_s if isinstance(error, TooManyRequests) else 0
+        # A plain `ProviderError` means that this node has too many open streams on the member.
+        retry_after_s = (
+            error.retry_after_s if isinstance(error, TooManyRequests) else int(type(error) is ProviderError)
+        )
         # A node that cannot be reached is avoided for all of its models.
         key, now = target.key[1] if isinstance(error, NodeUnreachable) else target.key, loop_time()
         if self._avoided_until.get(key, 0) <= now and not retry_after_s:

@@ -198,5 +198,7 @@ async def test_two_hundred_streams_and_a_large_request_reach_a_member(network: N
     assert set(await asyncio.gather(*(network.start_stream() for _ in range(200)))) == {"far"}
     assert network.engines["far"].read_counts()["open"] == 200
     assert await network.ask(messages=[{"role": "user", "content": "x" * 7_900_000}]) == "far"
+    excess = await asyncio.gather(*(network.start_stream() for _ in range(60)), return_exceptions=True)
+    assert {type(each) for each in excess} == {str, TooManyRequests}
     await network.stack.aclose()
-    await wait_for_count(network.engines["far"], "cancelled", 200)
+    await wait_for_count(network.engines["far"], "open", 0)
