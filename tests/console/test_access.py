@@ -290,11 +290,13 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     click(page, "Edit the quota of vision")
     dialog.get_by_label("CPU (cores)").fill("8")
     dialog.get_by_label("Memory (GiB)").fill("16")
+    dialog.get_by_label("Model tokens per minute").fill("600")
     command = read_command(dialog)
     confirm(page, "Quota of vision", "Save")
     expect(page.get_by_role("region", name="Quota of vision")).to_contain_text(re.compile(r"cores of 8 cores"))
     quota = node.api("GET", "/api/v1/projects/vision/quota").json()["quota"]
     assert (quota["cpu_millis"], quota["memory_bytes"], quota["workloads"]) == (8000, 16 * 2**30, None)
+    assert (quota["requests_per_minute"], quota["tokens_per_minute"]) == (None, 600)
     node.ok(*command)
     assert node.api("GET", "/api/v1/projects/vision/quota").json()["quota"] == quota
     inspect(page, "quotas", "[role=meter]")
@@ -332,6 +334,12 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     click(page, "Revoke nightly")
     confirm(page, "Revoke nightly", "Revoke")
     assert httpx.get(f"{node.url}/api/auth/me", headers=headers, trust_env=False).status_code == 401
+    click(page, "Create a token")
+    dialog.get_by_label("Description").fill("notebook")
+    dialog.get_by_label("Limit to models").fill("org/small, large")
+    confirm(page, "Create a token", "Create")
+    click(dialog, "Done")
+    expect(find_row(page, "notebook")).to_contain_text("Model org/small, Model large")
 
     page.goto(f"{workload_paths[0]}/settings#firewall")
     click(page, "Add a rule")
@@ -351,6 +359,8 @@ def test_administrator_sets_up_a_project_and_reviews_it(
     expect(page.get_by_role("table", name="Statement of vision")).to_contain_text("Core-hours")
     inspect(page, "statements", "h2")
     assert "vision" in download(page, "Export CSV").read_text()
+    page.get_by_label("Group by").select_option("model")
+    expect(page.get_by_text("No usage in this period")).to_be_visible()
     follow(page, "Advice")
     inspect(page, "advice", f"[role=status]:has-text('{APP}')")
     follow(page, "Peer leases")

@@ -83,7 +83,7 @@ def check_counts(network: Network) -> None:
     with network.connect() as client:
         client.chat.completions.create(**CHAT, max_tokens=5)
         list(client.chat.completions.create(**CHAT, max_tokens=7, stream=True))
-        client.completions.create(model=MODEL, prompt="one two", max_tokens=11)
+        client.post("/completions", body={"model": MODEL, "prompt": "one two", "max_tokens": 11}, cast_to=object)
         client.embeddings.create(model=MODEL, input="one")
     answered = network.read_engine_counts() - checks
     counts = {name: answered[name] for name in COUNTS}
