@@ -136,7 +136,7 @@ class UsageMeter:
         else:
             where = f"{unit}_per_minute"
             message = f"Project {caller.project} has reached its limit of {limit} {unit} per minute."
-            step = f"raise it with `iarnet admin quotas set {caller.project} --{unit}-per-minute N`"
+            step = f"raise `--{unit}-per-minute` with `iarnet admin quotas set {caller.project}`"
         error = TooManyRequests(message, where=where, hint=f"Retry in {wait_s} s, or {step}.")
         error.retry_after_s = wait_s
         return error
