@@ -12,7 +12,7 @@ from api.permissions import PrincipalDep, ProjectDep, require
 from api.schemas.models import AttachedServer, AttachServerBody, ModelList, ModelView
 from api.views.model_usage import list_monthly_usage
 from iarnet.errors import AlreadyExists, InvalidUrl, NotFound, ServiceError, ServiceTimeout, ServiceUnavailable
-from iarnet.inference.attaching import attach_server, derive_server_name, parse_server_url
+from iarnet.inference.attached_servers import attach_server, derive_server_name, parse_server_url
 from iarnet.models.devices import ModelName
 
 router = APIRouter(prefix="/api/v1/models", tags=["models"])

@@ -35,7 +35,7 @@ def test_members_see_the_offered_models_that_answer(tmp_path: Path) -> None:
         start_network(caller, owner)
         assert list_statuses(caller) == {}
         with owner.host.enter(), run_fake_engine([SHARED, PRIVATE], key=KEY) as engine:
-            attached = owner.ok("models", "attach", engine.url, "--name", "lab", "--key-file", str(key_file))
+            attached = owner.ok("models", "attach", engine.url, "--name", "lab-engine", "--key-file", str(key_file))
             assert f"may now call: {SHARED}\n" in attached.err
             assert list_statuses(owner) == {SHARED: "ready", PRIVATE: "ready"}
 
@@ -46,7 +46,7 @@ def test_members_see_the_offered_models_that_answer(tmp_path: Path) -> None:
             caller.ok("network", "trust", "add", owner.name)
             wait_for_models(caller, {SHARED: "ready"})
             (replica,) = caller.ok("--json", "models", "show", SHARED).json["replicas"]
-            assert (replica["node"], replica["server"], replica["engine"]) == (owner.name, "lab", "openai")
+            assert (replica["node"], replica["server"], replica["engine"]) == (owner.name, "lab-engine", "openai")
             assert "openai" in caller.ok("models", "show", SHARED).out
             assert (ask(caller, SHARED).status_code, ask(caller, PRIVATE).status_code) == (200, 404)
 
@@ -57,7 +57,7 @@ def test_members_see_the_offered_models_that_answer(tmp_path: Path) -> None:
 
             engine.set_status(500)
             wait_for_models(caller, {})
-            assert owner.ok("--json", "resources", "show", "lab").json["status"] == "unhealthy"
+            assert owner.ok("--json", "resources", "show", "lab-engine").json["status"] == "unhealthy"
             owner.down()
             owner.start()
             owner.wait_until_up()
@@ -65,7 +65,7 @@ def test_members_see_the_offered_models_that_answer(tmp_path: Path) -> None:
             engine.set_status(200)
             wait_for_models(caller, {SHARED: "ready"})
 
-            owner.ok("resources", "rm", "lab", "--yes")
+            owner.ok("resources", "rm", "lab-engine", "--yes")
             wait_for_models(owner, {})
             wait_for_models(caller, {})
         assert KEY not in owner.log.read_text()

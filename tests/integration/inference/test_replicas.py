@@ -14,7 +14,7 @@ import pytest
 from iarnet.data.bindings.connections import describe_connection, name_password_secret
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import InvalidInput, ServiceError, ServiceUnavailable
-from iarnet.inference.attaching import attach_server, parse_server_url
+from iarnet.inference.attached_servers import attach_server, parse_server_url
 from iarnet.inference.engine_client import parse_model_list
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.models.activity_io import BeginChangeInput

@@ -1,4 +1,4 @@
-"""Attaching of existing OpenAI-compatible servers, as external resources."""
+"""Existing OpenAI-compatible servers, which are attached as external resources."""
 
 import re
 from contextlib import AsyncExitStack
