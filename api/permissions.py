@@ -70,6 +70,7 @@ _APP_WORKFLOW_ID_PREFIXES = (
     "rollout",
     "rotate",
     "select",
+    "serve",
     "watch",
 )
 _CHECKS_KEY = "iarnet.checks"

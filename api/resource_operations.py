@@ -55,6 +55,9 @@ class ResourceOperations:
             now=context.clock(),
             placement=body.placement,
         )
+        if context.resource_catalog.types[body.type].engine:
+            hint = f"Run `iarnet models serve MODEL --engine {body.type}` (API: `POST /api/v1/models`)."
+            raise InvalidInput(f"A server of the type {body.type} needs a model.", where="type", hint=hint)
         _check_fields(resource, body)
         if body.url is not None:
             return await self._describe(await self._register(resource, body.url))
@@ -75,6 +78,10 @@ class ResourceOperations:
         """Start deploying a resource with changed settings. Raises as `plan_deployment`, or `ChangeInProgress`."""
         resource = await self.context.store.resources.get(name)
         self._authorize_plugin(resource)
+        self._authorize_model_server(resource)
+        if resource.preparation:
+            hint = f"Wait until it is ready, or remove it with `iarnet models rm {name}`."
+            raise Conflict(f"The model server {name} is still starting.", where=name, hint=hint)
         plan = await plan_deployment(self.context.store, self.context.resource_catalog, name, body.config)
         request = DeployResourceRequest(resource=name, settings=body.config)
         kind = "UpgradeResource" if plan.upgrade else "DeployResource"
@@ -85,6 +92,7 @@ class ResourceOperations:
         """Delete a resource, or start to. Raises `Conflict` if it is bound, or is in this node's configuration."""
         store = self.context.store
         resource = await store.resources.get(name)
+        self._authorize_model_server(resource)
         if not keep_data:
             self._authorize("volume.delete", resource)
         if resource.configured_by == self.context.node:
@@ -131,6 +139,10 @@ class ResourceOperations:
         """Keep a plugin, whose code runs as the node and outside every quota, from the settings of a project."""
         if resource.kind == "plugin":
             authorize(self.starter.principal, "node.attach_resources", _NODE)
+
+    def _authorize_model_server(self, resource: ManagedResource) -> None:
+        if resource.model or resource.is_attached_server:
+            authorize(self.starter.principal, "model.manage", Resource(kind="model", name=resource.name))
 
     async def _describe(self, resource: ManagedResource, run: RunAccepted | None = None) -> ResourceAccepted:
         (view,) = await load_resource_views(self.context, [resource])

@@ -33,6 +33,7 @@ from workflows.run_task import RunTask
 from workflows.scheduled_backup import ScheduledBackup
 from workflows.scheduled_job import ScheduledJob
 from workflows.select_providers import SelectProviders
+from workflows.serve_model import ServeModel
 from workflows.stop_app import StopApp
 from workflows.swarm_group import SwarmGroup
 from workflows.transfer_files import TransferFiles
@@ -50,6 +51,7 @@ WORKFLOWS = (
     MoveComponents,
     DrainProvider,
     TransferFiles,
+    ServeModel,
     DeployResource,
     UpgradeResource,
     DeleteResource,

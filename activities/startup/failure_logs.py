@@ -25,7 +25,7 @@ async def attach_failure_logs(error: IarnetError, provider: Provider, spec: Inst
     error.component = error.component or spec.component
     if error.log:
         return
-    lines = await _read_log_tail(provider, spec.name)
+    lines = await read_log_tail(provider, spec.name)
     error.log = deduplicate_log_tail(lines, _ATTACHED_LINES)
     if isinstance(error, InstanceExited) and (exit_reason := find_exit_reason(lines)):
         error.message = f"{error.message.removesuffix('.')}: {exit_reason}"
@@ -42,7 +42,7 @@ def _missing_variable_hint(exit_reason: str, spec: InstanceSpec) -> str:
     )
 
 
-async def _read_log_tail(provider: Provider, name: str) -> list[str]:
+async def read_log_tail(provider: Provider, name: str) -> list[str]:
     """Read the instance's log tail. Return no lines if the provider cannot supply them."""
     try:
         return [line.text[:_MAX_LINE_CHARS] async for line in provider.logs(name, LogQuery(tail=_READ_LINES))]

@@ -188,6 +188,7 @@ class WorkflowStarter:
         )
 
     async def _list_cancellable_ids(self, app: str) -> AsyncIterator[str]:
+        yield f"serve.{app}"  # it also cancels its change
         yield change_workflow_id(app)
         # The ID of an import ends with its ref, which is stored only once the import has succeeded.
         query = f"WorkflowType = 'ImportApp' AND ExecutionStatus = 'Running' AND IarnetApp = '{app}'"

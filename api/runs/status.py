@@ -37,7 +37,7 @@ QUERY_TIMEOUT, _QUICK_QUERY_TIMEOUT = timedelta(seconds=5), timedelta(seconds=1)
 _MIN_POLL_INTERVAL_S, _MAX_POLL_INTERVAL_S = 0.3, 1.0
 # Added polling interval per component, because each makes a query more expensive.
 _POLL_INTERVAL_PER_COMPONENT_S = 0.02
-_WORKFLOW_ID_PREFIXES = ("import", "analyze", "plan", "change", "watch", "select", "bind", "rotate")
+_WORKFLOW_ID_PREFIXES = ("import", "analyze", "plan", "change", "watch", "select", "bind", "rotate", "serve")
 _CLOSED_STATUSES = {
     WorkflowExecutionStatus.COMPLETED,
     WorkflowExecutionStatus.CANCELED,
@@ -163,7 +163,17 @@ class WorkflowRunMonitor:
         except (WorkflowQueryFailedError, RPCError):
             deployment = await self.store.deployments.find_by_run(run_id)
             return _stored_progress(deployment) if deployment else DeploymentProgress(app=app)
+        if handle.id.startswith("serve."):
+            return await self._with_preparation(found)
         return await self._with_build_output(found, run_id)
+
+    async def _with_preparation(self, progress: DeploymentProgress) -> DeploymentProgress:
+        """Add the step of a new model server, which changes too often for a workflow's history."""
+        resource = await self.store.resources.find(progress.app)
+        if not (resource and resource.preparation):
+            return progress
+        step = "Removing the server" if resource.is_deleting else resource.preparation.describe()
+        return progress.model_copy(update={"step": step[0].lower() + step[1:].removesuffix(".")})
 
     async def _with_build_output(self, progress: DeploymentProgress, run_id: str) -> DeploymentProgress:
         """Add the last output line of each running build."""

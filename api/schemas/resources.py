@@ -6,7 +6,7 @@ from pydantic import ConfigDict, Field, StrictBool, StrictFloat, StrictInt, Stri
 
 from api.runs.starter import RunAccepted
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp, Value
-from iarnet.models.managed_resource import ManagedKind, ResourceConfig, ResourcePlacement
+from iarnet.models.managed_resource import ManagedKind, ModelPreparation, ResourceConfig, ResourcePlacement
 from iarnet.models.project import ProjectName
 from iarnet.models.resource_type import Setting, SettingName
 from iarnet.models.resource_url import MAX_URL_LENGTH
@@ -63,6 +63,8 @@ class ManagedResourceView(Value):
         allocation_id: For the kind `capacity`, the allocation that tasks and claims name to run in it.
         bound_apps: The applications that it is bound to.
         is_configured: Whether a node's configuration file declares it.
+        model: For a model server, the name by which clients request its model.
+        preparation: The progress of a model server that has not answered its first request yet.
     """
 
     id: AppName = Field(examples=["main"])
@@ -77,6 +79,8 @@ class ManagedResourceView(Value):
     allocation_id: str
     bound_apps: tuple[AppName, ...]
     is_configured: bool
+    model: str
+    preparation: ModelPreparation | None
     created_by: str
     created_at: Timestamp
 

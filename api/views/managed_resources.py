@@ -58,6 +58,8 @@ async def load_resource_views(context: ApiContext, resources: Sequence[ManagedRe
                 **(state._replace(status="deleting", message="") if resource.is_deleting else state)._asdict(),
                 bound_apps=tuple(binding.app for binding in bindings if binding.resource == resource.name),
                 is_configured=bool(resource.configured_by),
+                model=resource.model,
+                preparation=resource.preparation,
                 created_by=resource.actor,
             )
         )
@@ -82,10 +84,12 @@ def list_type_views(catalog: ResourceCatalog) -> list[ResourceTypeView]:
 
 
 def _describe_app(resource: ManagedResource, app: AppView | None) -> _State:
+    provider_id = next((i.provider_id for c in app.components for i in c.instances), "") if app else ""
+    if resource.preparation:
+        return _State("deploying", resource.preparation.describe(), provider_id)
     if app is None:
         return _State("pending", f"If it stays undeployed, run `iarnet resources set {resource.name}`.")
     status = _STATUS_OF_APP[app.status]
-    provider_id = next((i.provider_id for c in app.components for i in c.instances), "")
     if resource.is_upgrading:
         message = f"It is being upgraded. If that has stopped, run `iarnet resources set {resource.name}`."
         return _State("deploying", message, provider_id)

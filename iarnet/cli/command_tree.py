@@ -484,14 +484,16 @@ def _load_claims() -> Command:
 
 
 def _load_models() -> Command:
-    from iarnet.cli.commands import models
+    from iarnet.cli.commands import model_servers, models
 
     return Group(
         "Serve AI models, and list those of the network.",
         {
             "ls": models.list_models,
             "show": models.show_model,
+            "serve": model_servers.serve_model,
             "attach": models.attach_server,
+            "rm": model_servers.remove_model,
         },
     )
 

@@ -56,7 +56,10 @@ _ERRORS: dict[str, tuple[type[IarnetError], str]] = {
 
 @dataclass
 class VolumeCopy:
-    """A copy between the absolute path `local` and the path `remote` in the volume `name` at the API's `route`."""
+    """A copy between the absolute path `local` and the path `remote` in the volume `name` at the API's `route`.
+
+    An upload reads `local` from `tree`, if that is set.
+    """
 
     session: CliSession
     route: tuple[str, ...]
@@ -64,9 +67,14 @@ class VolumeCopy:
     remote: str
     local: str
     is_upload: bool
+    tree: Tree | None = None
 
     def run(self) -> None:
-        """Copy, resume a few times after an interruption, and print the result.
+        """Copy and print the result. Raises like `transfer`."""
+        self._print_result(*self.transfer())
+
+    def transfer(self) -> tuple[Report, int]:
+        """Copy, and resume a few times after an interruption. Return the last report, and all bytes that were sent.
 
         Raises:
             Conflict: Files changed while they were read. All others were copied.
@@ -89,7 +97,8 @@ class VolumeCopy:
                 self.session.output.print_note(f"{error.message} Resuming in {_RETRY_DELAYS_S[failures]} s...")
                 time.sleep(_RETRY_DELAYS_S[failures])
                 failures += 1
-        self._print_result(report, sent_bytes + report.sent_bytes)
+        self._require_complete(report)
+        return report, sent_bytes + report.sent_bytes
 
     def _attempt(self, report: Report) -> None:
         source = self.local if self.is_upload else self.remote
@@ -105,7 +114,7 @@ class VolumeCopy:
 
             with self._explain_errors():
                 if self.is_upload:
-                    Sender(channel, Tree("/"), report, check_and_show).send(self.local, name)
+                    Sender(channel, self.tree or Tree("/"), report, check_and_show).send(self.local, name)
                 else:
                     Receiver(channel, Tree("/"), report, show).receive(self.local, name)
                 channel.receive(RESULT)
@@ -152,7 +161,7 @@ class VolumeCopy:
                 f"The copy failed on {place}: {to_single_line(error.message)}.", where=where, hint=hint
             ) from error
 
-    def _print_result(self, report: Report, sent_bytes: int) -> None:
+    def _require_complete(self, report: Report) -> None:
         output, volume = self.session.output, f"{self.name}:{self.remote}"
         if report.omitted:
             more = report.omitted_count - len(report.omitted)
@@ -166,6 +175,9 @@ class VolumeCopy:
             raise Conflict(
                 f"Files changed while they were read, and were not copied: {names}.", where=volume, hint=hint
             )
+
+    def _print_result(self, report: Report, sent_bytes: int) -> None:
+        output, volume = self.session.output, f"{self.name}:{self.remote}"
         files = report.copied_files + report.equal_files
         result = {
             "files": files,

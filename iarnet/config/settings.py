@@ -23,6 +23,7 @@ from iarnet.config.backups import BackupSettings
 from iarnet.config.devices import DeviceList
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
+from iarnet.config.hub import HubSettings
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.locations import (
     ADDRESS_FILE_NAME,
@@ -164,6 +165,7 @@ class Settings(Value):
     backups: BackupSettings = BackupSettings()
     retention: RetentionSettings = RetentionSettings()
     volumes: VolumeSettings = VolumeSettings()
+    hub: HubSettings = HubSettings()
     scheduler: SchedulerSettings = SchedulerSettings()
     provider_attributes: ProviderAttributes = ProviderAttributes()
     gossip: GossipSettings = GossipSettings()
@@ -411,6 +413,9 @@ def _read_standard_variables(environ: Mapping[str, str]) -> ConfigLayer:
     """Read the standard variables of other tools. The configuration file overrides them."""
     names = {
         "docker.host": "DOCKER_HOST",
+        "hub.endpoint": "HF_ENDPOINT",
+        "hub.timeout_s": "HF_HUB_DOWNLOAD_TIMEOUT",
+        "hub.offline": "HF_HUB_OFFLINE",
         "telemetry.endpoint": "OTEL_EXPORTER_OTLP_ENDPOINT",
         "telemetry.headers": "OTEL_EXPORTER_OTLP_HEADERS",
         "telemetry.ca_file": "OTEL_EXPORTER_OTLP_CERTIFICATE",

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from iarnet.models.inference import InferenceRoute, ModelCaller, ModelReplica, TokenUsage
+from iarnet.models.managed_resource import ManagedResource
 
 
 @dataclass(frozen=True)
@@ -37,6 +38,16 @@ class LocalReplicas(Protocol):
         Raises:
             ServiceUnavailable: The server did not accept the connection, or closed it before its headers.
         """
+
+
+class ServerChecks(Protocol):
+    """Checks of one model server on demand."""
+
+    async def require_answer(self, resource: ManagedResource) -> None:
+        """Send a request to a server that is still being prepared. Raises `NotReady` unless it is answered."""
+
+    async def refresh(self, name: str) -> None:
+        """Read the servers from the store, and check one of them now."""
 
 
 class TokenMeter(Protocol):

@@ -3,15 +3,15 @@
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, asynccontextmanager, suppress
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
 from iarnet.data.resources.catalog import ResourceCatalog
-from iarnet.errors import IarnetError, NotFound, ServiceError, ServiceTimeout, ServiceUnavailable
+from iarnet.errors import IarnetError, NotFound, NotReady, ServiceError, ServiceTimeout, ServiceUnavailable
 from iarnet.inference.base import EngineResponse
-from iarnet.inference.servers import ModelServer, load_servers
+from iarnet.inference.servers import ModelServer, describe_managed_server, load_servers
 from iarnet.models.devices import MAX_SUPPORTED_MODELS
 from iarnet.models.inference import InferenceRoute, ModelReplica, ReplicaStatus, describe_distrust
 from iarnet.models.managed_resource import ManagedResource, ResourceHealth
@@ -106,6 +106,16 @@ class ReplicaPool:
         self.controller.wakeup.set()
         if checked := self._servers.get(name):
             await self._check(checked)
+
+    async def require_answer(self, resource: ManagedResource) -> None:
+        """Send a request to a server that is still being prepared. See `ServerChecks`."""
+        instances = await self._store.instances.list(app=resource.name)
+        prepared = resource.model_copy(update={"preparation": None})
+        server = describe_managed_server(prepared, instances, self.providers, self._catalog)
+        async with aclosing(_CheckedServer(server, self.providers, next(self._serials))) as checked:
+            await checked.check(self._secrets)
+        if checked.problem:
+            raise NotReady(f"{resource.model} does not answer. {checked.problem}", where=resource.name)
 
     async def aclose(self) -> None:
         """Close all connections."""

@@ -59,7 +59,7 @@ async def load_servers(store: Store, providers: Providers, catalog: ResourceCata
             servers.append(describe_attached_server(resource))
         elif resource.model:
             instances = await store.instances.list(app=resource.name)
-            servers.append(_describe_managed_server(resource, instances, providers, catalog))
+            servers.append(describe_managed_server(resource, instances, providers, catalog))
     return servers
 
 
@@ -76,9 +76,10 @@ def describe_attached_server(resource: ManagedResource) -> ModelServer:
     )
 
 
-def _describe_managed_server(
+def describe_managed_server(
     resource: ManagedResource, instances: Sequence[Instance], providers: Providers, catalog: ResourceCatalog
 ) -> ModelServer:
+    """Describe a resource whose type has an engine."""
     name = resource.name
     running = [each for each in instances if each.state == "running" and each.address]
     instance = max(running or instances, key=lambda each: (each.epoch, each.revision), default=None)

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from iarnet.inference.catalog import ModelCatalog
+from iarnet.inference.hub import HubClient
 from iarnet.inference.meter import UsageMeter
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
@@ -16,3 +17,4 @@ class InferenceServices:
     router: ModelRouter
     catalog: ModelCatalog
     meter: UsageMeter
+    hub: HubClient

@@ -136,7 +136,7 @@ class BackupCommands(Value):
 class EngineTemplate(Value):
     """How the component of a model server is called, and which models it can run.
 
-    If the type has a password, the engine takes it as its API key.
+    Requests carry the resource's password as their API key.
 
     Attributes:
         path: The prefix of the OpenAI-compatible routes at `port`.

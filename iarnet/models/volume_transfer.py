@@ -51,6 +51,13 @@ class VolumeFileList(Value):
     count: int = Field(ge=0)
 
 
+class FileState(Value):
+    """How much of a file a volume has."""
+
+    is_complete: bool
+    partial_bytes: int = Field(ge=0)
+
+
 class StoredVolumeFile(Value):
     """A file as the volume has received it."""
 

@@ -38,6 +38,7 @@ _KEEPALIVE_INTERVAL_S = 5.0
 # A batch costs a round trip. Its entries must fit into a frame, and its existing files are read without progress.
 _BATCH_ENTRIES, _BATCH_CHARS, _BATCH_BYTES = 1000, MAX_FRAME_BYTES // 2, 256 << 20
 _MAX_NAMED_PATHS = 5
+_GIT_ID_DIGITS = 40
 _KINDS = {stat.S_IFDIR: "directory", stat.S_IFREG: "file", stat.S_IFLNK: "symlink"}
 _OPEN_FLAGS = os.O_NOFOLLOW | os.O_NONBLOCK
 _MALFORMED = (AttributeError, LookupError, OverflowError, RecursionError, TypeError, ValueError)
@@ -265,6 +266,10 @@ class _PartialFile:
         self.size += len(data)
         while data:
             data = data[os.write(self._descriptor, data) :]
+
+    def has_checksum(self, checksum: str) -> bool:
+        is_git_id = len(checksum) == _GIT_ID_DIGITS
+        return _has_checksum(self._descriptor, checksum) if is_git_id else self.digest.hexdigest() == checksum
 
     def commit(self, mode: int, mtime_ns: int | None) -> None:
         replaced = None
@@ -532,6 +537,38 @@ def _write(channel: Channel, tree: Tree, path: str) -> Message:
     return {"size_bytes": partial.size, "sha256": partial.digest.hexdigest()}
 
 
+def _check(channel: Channel, tree: Tree, path: str) -> Message:
+    """Return whether a file has the size and the checksum in the input, and how much of it has been received."""
+    names, wanted = tree.resolve(path), json.loads(channel.receive_frame()[1])
+    partial, is_complete = tree.stat([*names[:-1], _name_partial(names[-1])]), False
+    if (status := tree.stat(names)) and status.st_size == wanted["size_bytes"]:
+        with tree.open_file(names) as descriptor:
+            is_complete = _has_checksum(descriptor, wanted["checksum"])
+    return {"is_complete": is_complete, "partial_bytes": partial.st_size if partial else 0}
+
+
+def _append(channel: Channel, tree: Tree, path: str) -> Message:
+    """Continue a file from an offset. The first frame has that, its size and its checksum; the rest is content."""
+    names, wanted = tree.resolve(path), json.loads(channel.receive_frame()[1])
+    with tree.open_directory(names[:-1], create=True) as parent, ExitStack() as files:
+        partial = _PartialFile(tree, parent, names[-1], files)
+        if not wanted["offset"]:
+            partial.restart()
+        if partial.size != wanted["offset"]:
+            raise TransferError("io", f"another transfer has written {path}")
+        with _discard_if_full(partial):
+            _require_space(parent, wanted["size_bytes"] - partial.size)
+            while partial.size <= wanted["size_bytes"] and (frame := channel.receive_frame())[0] != END:
+                partial.write(frame[1])
+            if partial.size < wanted["size_bytes"]:
+                raise TransferError("io", f"{path} is incomplete")
+            if not partial.has_checksum(wanted["checksum"]):
+                partial.discard()
+                raise TransferError("refused", f"the checksum of {path} does not match")
+            partial.commit(0o644, None)
+    return {}
+
+
 def _send(channel: Channel, tree: Tree, path: str) -> Message:
     Sender(channel, tree, Report()).send(path, "")
     return {}
@@ -609,6 +646,17 @@ def _hash_file(descriptor: int, size: int = sys.maxsize) -> "hashlib._Hash":
     return digest
 
 
+def _has_checksum(descriptor: int, checksum: str) -> bool:
+    """Return whether a file has a SHA-256, or the ID of a blob in Git."""
+    if len(checksum) != _GIT_ID_DIGITS:
+        return _hash_file(descriptor).hexdigest() == checksum
+    digest = hashlib.sha1(b"blob %d\0" % os.fstat(descriptor).st_size, usedforsecurity=False)
+    os.lseek(descriptor, 0, os.SEEK_SET)
+    while data := os.read(descriptor, _CHUNK_BYTES):
+        digest.update(data)
+    return digest.hexdigest() == checksum
+
+
 def _require_space(directory: int, size: int) -> None:
     space = os.fstatvfs(directory)
     if space.f_blocks and size > space.f_bavail * space.f_frsize:
@@ -642,6 +690,7 @@ def _send_keepalives(channel: Channel, stopped: threading.Event, *, has_client: 
 def main(command: str, root: str, path: str) -> None:
     """Run a command. A failure becomes a result with `error` and `message`, as in `TransferError`."""
     commands = {"list": _list, "read": _read, "write": _write, "send": _send, "receive": _receive}
+    commands |= {"check": _check, "append": _append}
     channel, stopped = Channel(lambda: os.read(0, MAX_FRAME_BYTES), _write_output), threading.Event()
     options = {"has_client": command in ("send", "receive")}
     threading.Thread(target=_send_keepalives, args=(channel, stopped), kwargs=options, daemon=True).start()

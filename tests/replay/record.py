@@ -5,6 +5,7 @@ under another name and use `workflow.patched` in the workflow.
 """
 
 import asyncio
+import json
 import shutil
 import socket
 import tempfile
@@ -30,6 +31,7 @@ from iarnet.network.membership.state import Enrollment, MembershipFiles
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.store.factory import open_store
 from tests.replay.histories import save_history
+from tests.support.inference.smol import download_model
 from tests.support.network.control_records import build_claim, build_state
 from tests.support.network.peers import build_peer
 from tests.support.node.busybox import application, worker
@@ -202,6 +204,7 @@ async def record(recorder: Recorder) -> None:
     await record_rollout(recorder)
     await record_backups(recorder)
     await record_transfers(recorder)
+    await record_serving(recorder)
     await record_jobs(recorder)
     await record_resources(recorder)
     await record_node_backups(recorder)
@@ -431,6 +434,21 @@ async def record_transfers(recorder: Recorder) -> None:
     await recorder.save_run("TransferFiles-good", handle.id)
     await recorder.run("TransferFiles-idle", "TransferFiles", "transfer.attic.2", request)
     await recorder.run("TransferFiles-failed", "TransferFiles", "transfer.attic.3", request | {"key": "server/gone"})
+
+
+async def record_serving(recorder: Recorder) -> None:
+    """Serve a model from a directory, and then one whose weights are damaged."""
+    damaged = shutil.copytree(await asyncio.to_thread(download_model), recorder.running.directory / "damaged")
+    (damaged / "model.safetensors").write_bytes(bytes(100))
+    for case, directory in (("failed", damaged), ("good", download_model())):
+        started = await asyncio.to_thread(
+            recorder.running.ok, "--json", "models", "serve", str(directory), "--detach"
+        )
+        workflow_id = json.loads(started.out)["run"]["workflow_id"]
+        with suppress(WorkflowFailureError):
+            await recorder.client.get_workflow_handle(workflow_id).result()
+        await recorder.save_run(f"ServeModel-{case}", workflow_id)
+    await asyncio.to_thread(recorder.running.ok, "models", "rm", directory.name, "--yes", "--delete-data")
 
 
 async def record_jobs(recorder: Recorder) -> None:

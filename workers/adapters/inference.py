@@ -1,6 +1,7 @@
 """Creation of the objects of `iarnet.inference` that the API and the members' calls share."""
 
 from iarnet.inference.catalog import ModelCatalog
+from iarnet.inference.hub import HubClient
 from iarnet.inference.meter import UsageMeter
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
@@ -22,6 +23,8 @@ def create_inference_services(local: LocalAdapters, providers: Providers) -> Inf
         records_health=local.role != "worker",
     )
     local.network.list_models = replicas.list_offered_models
+    settings = local.settings.hub
+    hub = HubClient(local.secrets, settings.endpoint.rstrip("/"), settings.timeout_s, settings.offline)
     catalog = ModelCatalog(replicas, local.network, local.network.calls)
     meter = UsageMeter(local.store, local.clock, node=local.settings.node_name, sharing=local.settings.sharing)
     router = ModelRouter(
@@ -31,4 +34,4 @@ def create_inference_services(local: LocalAdapters, providers: Providers) -> Inf
         members=local.network,
         calls=local.network.calls,
     )
-    return InferenceServices(replicas=replicas, catalog=catalog, router=router, meter=meter)
+    return InferenceServices(replicas=replicas, hub=hub, catalog=catalog, router=router, meter=meter)

@@ -1,5 +1,7 @@
 """Wiring of `iarnet.inference`."""
 
+from activities.model_servers import ModelServerActivities
+from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.runtime.controllers import Controller
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Stage, Wiring
@@ -12,7 +14,13 @@ def wire_inference(node: NodeAdapters) -> Wiring:
     controllers: dict[Stage, list[Controller]] = {"process": [services.meter.controller], "recovered": []}
     # A worker checks the servers too, because it stores its providers' models for placement.
     controllers["process" if node.role == "api" else "recovered"].append(services.replicas.controller)
+    helpers = VolumeHelpers(node.store, node.providers, node.builder, node.owner, node.settings.volumes.helper_image)
+    servers = ModelServerActivities(
+        node.store, node.providers, helpers, node.clock, services.hub.read_file, services.replicas
+    )
     return Wiring(
+        shared=[servers.check_model_server, servers.plan_model_server_removal],
+        node_local=[servers.fetch_weights, servers.verify_model_server],
         controllers=controllers,
         peer_methods=[services.catalog.register, services.router.register],
     )

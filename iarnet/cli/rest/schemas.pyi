@@ -1770,24 +1770,6 @@ class LoginBody(TypedDict):
 
 
 @final
-class ManagedResourceView(TypedDict):
-    id: str
-    project: str
-    type: str
-    kind: Literal['template', 'external', 'capacity', 'plugin']
-    config: dict[str, bool | int | float | str]
-    status: Literal['pending', 'deploying', 'restoring', 'ready', 'unhealthy', 'failed', 'stopped', 'deleting']
-    message: str
-    url: str
-    provider_id: str
-    allocation_id: str
-    bound_apps: list[str]
-    is_configured: bool
-    created_by: str
-    created_at: str
-
-
-@final
 class MembershipProblem(TypedDict):
     code: str
     message: str
@@ -1885,6 +1867,20 @@ class MissingPrerequisite(TypedDict):
 
 
 @final
+class ModelFile(TypedDict):
+    path: str
+    size_bytes: int
+    checksum: str
+
+
+@final
+class ModelPreparation(TypedDict):
+    step: NotRequired[Literal['reserving', 'downloading', 'uploading', 'starting']]
+    done_bytes: NotRequired[int]
+    total_bytes: NotRequired[int]
+
+
+@final
 class ModelReplica(TypedDict):
     model: str
     node: str
@@ -1894,6 +1890,16 @@ class ModelReplica(TypedDict):
     status: Literal['starting', 'ready', 'failing', 'stopped', 'unreachable', 'untrusted']
     message: NotRequired[str]
     open_requests: NotRequired[int]
+
+
+@final
+class ModelShape(TypedDict):
+    architecture: NotRequired[str]
+    layers: NotRequired[int]
+    kv_heads: NotRequired[int]
+    head_size: NotRequired[int]
+    max_context_length: NotRequired[int]
+    is_embedding: NotRequired[bool]
 
 
 @final
@@ -1915,6 +1921,12 @@ class ModelView(TypedDict):
     open_requests: int
     replicas: list[ModelReplica]
     usage: list[ModelUsage]
+
+
+@final
+class ModelWeights(TypedDict):
+    files: list[ModelFile]
+    shape: NotRequired[ModelShape]
 
 
 @final
@@ -3261,6 +3273,17 @@ class SecretBody(TypedDict):
 class SecretNames(TypedDict):
     names: list[str]
     credentials: dict[str, CredentialScope]
+
+
+@final
+class ServeModelBody(TypedDict):
+    source: str
+    upload: NotRequired[ModelWeights | None]
+    name: NotRequired[str | None]
+    engine: NotRequired[str | None]
+    provider: NotRequired[str | None]
+    config: NotRequired[dict[str, bool | int | float | str]]
+    token_secret: NotRequired[str | None]
 
 
 @final
@@ -5049,8 +5072,23 @@ class MachineType(TypedDict):
 
 
 @final
-class ManagedResourceList(TypedDict):
-    resources: list[ManagedResourceView]
+class ManagedResourceView(TypedDict):
+    id: str
+    project: str
+    type: str
+    kind: Literal['template', 'external', 'capacity', 'plugin']
+    config: dict[str, bool | int | float | str]
+    status: Literal['pending', 'deploying', 'restoring', 'ready', 'unhealthy', 'failed', 'stopped', 'deleting']
+    message: str
+    url: str
+    provider_id: str
+    allocation_id: str
+    bound_apps: list[str]
+    is_configured: bool
+    model: str
+    preparation: ModelPreparation | None
+    created_by: str
+    created_at: str
 
 
 @final
@@ -5405,6 +5443,8 @@ class ResourceAccepted(TypedDict):
     allocation_id: str
     bound_apps: list[str]
     is_configured: bool
+    model: str
+    preparation: ModelPreparation | None
     created_by: str
     created_at: str
     run: RunAccepted | None
@@ -6228,6 +6268,11 @@ class HostUsage(TypedDict):
 @final
 class LeaseList(TypedDict):
     leases: list[PeerLeaseStatus]
+
+
+@final
+class ManagedResourceList(TypedDict):
+    resources: list[ManagedResourceView]
 
 
 @final

@@ -77,7 +77,12 @@ _ENGINE: dict[str, Any] = {
             "description": "Start with the nightly backup schedule.",
         },
     },
-    "component": {"resources": {"gpu": "{{gpus}}"}, "volumes": {WEIGHTS_VOLUME: "/data"}},
+    "component": {
+        "resources": {"gpu": "{{gpus}}"},
+        "volumes": {WEIGHTS_VOLUME: "/data"},
+        # Even if the engine takes no key, the secret keeps it, and thus its prompts, off nodes that are not trusted.
+        "secrets": {"MODEL_API_KEY": "password"},
+    },
 }
 
 

@@ -20,6 +20,8 @@ from iarnet.models.resource_type import (
 
 DECLARATION_FILE = "iarnet.yaml"
 
+_IDLE_COMMAND = ("sh", "-c", "trap exit TERM; while :; do sleep 3600 & wait; done")
+
 
 def resolve_settings(
     resource_type: ResourceType, settings: Mapping[str, object], current: Mapping[str, object] | None = None
@@ -58,8 +60,12 @@ def resolve_settings(
     return resolved
 
 
-def render_declaration(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> str:
+def render_declaration(
+    resource_type: ResourceType, name: str, settings: Mapping[str, object], *, is_idle: bool = False
+) -> str:
     """Return the `iarnet.yaml` of the resource `name`. It declares one singleton, `RESOURCE_COMPONENT`.
+
+    With `is_idle`, its container only holds its capacity and its volumes.
 
     Raises:
         InvalidInput: The settings are invalid, or the type has no component.
@@ -69,6 +75,8 @@ def render_declaration(resource_type: ResourceType, name: str, settings: Mapping
         raise InvalidInput(f"The type {resource_type.name} has no component.", where="type", hint=hint)
     values = _format_values(resource_type, name, settings)
     component = _substitute(resource_type.component, values)
+    if is_idle:
+        component |= {"command": _IDLE_COMMAND, "health": {"command": ["sh", "-c", "true"], "interval": "30s"}}
     if "restart_after" in values:
         health = component["health"]
         if not isinstance(health, dict):

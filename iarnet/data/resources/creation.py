@@ -74,10 +74,14 @@ def build_deploy_request(
 
     Only the first deployment sets the placement, because a move may change it.
     """
-    declaration = render_declaration(resource_type, resource.name, resource.settings)
-    placement = {f"{RESOURCE_COMPONENT}.placement.{key}": value for key, value in resource.placement if value}
+    is_idle = resource.preparation is not None and resource.preparation.step != "starting"
+    declaration = render_declaration(resource_type, resource.name, resource.settings, is_idle=is_idle)
+    overrides = {f"{RESOURCE_COMPONENT}.placement.{key}": value for key, value in resource.placement if value}
+    overrides = overrides if is_first else {}
+    if resource_type.engine:
+        overrides[f"{RESOURCE_COMPONENT}.entrypoint"] = "none"
     git = GitSource(url=f"resource:{resource.name}", declaration=declaration)
-    return ChangeRequest(app=resource.name, git=git, settings=placement if is_first else {})
+    return ChangeRequest(app=resource.name, git=git, settings=overrides)
 
 
 async def _has_retained_data(store: Store, resource: ManagedResource) -> bool:

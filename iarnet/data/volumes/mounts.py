@@ -24,7 +24,7 @@ from iarnet.models.volume_helper import (
     VolumeScan,
     VolumeSpace,
 )
-from iarnet.models.volume_transfer import StoredVolumeFile, VolumeFileList
+from iarnet.models.volume_transfer import FileState, StoredVolumeFile, VolumeFileList
 from iarnet.providers.base import Exec, ExecSession
 
 AGENT_PATH = "/opt/iarnet-agent.py"
@@ -118,7 +118,7 @@ class MountedVolumes:
         return call.parse_result(VolumeChecksum)
 
     async def list_files(self, path: str) -> VolumeFileList:
-        """Return the entries of a directory. This and the next three methods need the helper of a transfer."""
+        """Return the entries of a directory. This and the next five methods need the helper of a transfer."""
         call, listing = self._prepare_transfer_call("list", path), bytearray()
         async with aclosing(call.stream()) as chunks:
             async for chunk in chunks:
@@ -136,6 +136,31 @@ class MountedVolumes:
         """Store a file. An existing one is replaced only once the new one is complete."""
         await (call := self._prepare_transfer_call("write", path)).run(chunks)
         return call.parse_result(StoredVolumeFile)
+
+    async def check_file(self, path: str, size_bytes: int, checksum: str) -> FileState:
+        """Return whether a file has a size and a checksum, which is a SHA-256 or the ID of a blob in Git."""
+
+        async def send() -> AsyncGenerator[bytes, None]:
+            yield json.dumps({"size_bytes": size_bytes, "checksum": checksum}).encode()
+
+        await (call := self._prepare_transfer_call("check", path)).run_from(send())
+        return call.parse_result(FileState)
+
+    async def append_file(
+        self, path: str, size_bytes: int, checksum: str, *, offset: int, chunks: AsyncIterable[bytes]
+    ) -> None:
+        """Store a file from `offset`, which is 0 or what `check_file` has found. An interruption keeps its content.
+
+        Raises:
+            ProviderRefused: The checksum does not match. The content was discarded.
+        """
+
+        async def send() -> AsyncGenerator[bytes, None]:
+            yield json.dumps({"size_bytes": size_bytes, "checksum": checksum, "offset": offset}).encode()
+            async for chunk in chunks:
+                yield chunk
+
+        await self._prepare_transfer_call("append", path).run_from(send())
 
     async def start_copy(self, command: str, path: str) -> ExecSession:
         """Start `send` or `receive` of `transfer_agent`, whose other end is a client."""

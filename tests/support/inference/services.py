@@ -5,6 +5,7 @@ from dataclasses import replace
 from api.context import ApiContext
 from iarnet.config.sharing import SharingSettings
 from iarnet.inference.catalog import ModelCatalog
+from iarnet.inference.hub import HubClient
 from iarnet.inference.meter import UsageMeter
 from iarnet.inference.replicas import ReplicaPool
 from iarnet.inference.router import ModelRouter
@@ -23,9 +24,10 @@ def add_inference_services(context: ApiContext) -> ApiContext:
         clock=context.clock,
         node=context.node,
     )
+    hub = HubClient(context.secrets, is_offline=True)
     catalog = ModelCatalog(replicas, network, network.calls)
     meter = UsageMeter(context.store, context.clock, node=context.node, sharing=SharingSettings())
     router = ModelRouter(node=context.node, replicas=replicas, meter=meter, members=network, calls=network.calls)
     return replace(
-        context, inference=InferenceServices(replicas=replicas, catalog=catalog, router=router, meter=meter)
+        context, inference=InferenceServices(replicas=replicas, hub=hub, catalog=catalog, router=router, meter=meter)
     )

@@ -2005,7 +2005,14 @@ export interface paths {
          */
         get: operations["listModels"];
         put?: never;
-        post?: never;
+        /**
+         * Serve a model
+         * @description Start a model server as a resource of the selected project, or another replica of a model.
+         *
+         *     The resource's `preparation` has the progress. The run ends when the model has answered a request. If it fails,
+         *     the resource is deleted, but not its volume. The setting `trust_remote_code` also needs `node.attach_resources`.
+         */
+        post: operations["serveModel"];
         delete?: never;
         options?: never;
         head?: never;
@@ -15401,6 +15408,8 @@ export interface components {
          *         allocation_id: For the kind `capacity`, the allocation that tasks and claims name to run in it.
          *         bound_apps: The applications that it is bound to.
          *         is_configured: Whether a node's configuration file declares it.
+         *         model: For a model server, the name by which clients request its model.
+         *         preparation: The progress of a model server that has not answered its first request yet.
          */
         ManagedResourceView: {
             /**
@@ -15450,6 +15459,9 @@ export interface components {
             bound_apps: string[];
             /** Is Configured */
             is_configured: boolean;
+            /** Model */
+            model: string;
+            preparation: components["schemas"]["ModelPreparation"] | null;
             /** Created By */
             created_by: string;
             /**
@@ -15752,6 +15764,24 @@ export interface components {
             fix: string;
         };
         /**
+         * ModelFile
+         * @description A file of a model. `checksum` is its SHA-256 or, with 40 digits, its object ID in Git.
+         */
+        ModelFile: {
+            /**
+             * Path
+             * @example model.safetensors
+             */
+            path: string;
+            /** Size Bytes */
+            size_bytes: number;
+            /**
+             * Checksum
+             * @example 0000000000000000000000000000000000000000000000000000000000000000
+             */
+            checksum: string;
+        };
+        /**
          * ModelList
          * @description The network's models, ordered by name. `endpoint` is the base URL for OpenAI's clients on this node.
          */
@@ -15763,6 +15793,30 @@ export interface components {
              * @example http://localhost:8083/v1
              */
             endpoint: string;
+        };
+        /**
+         * ModelPreparation
+         * @description The progress of a model server that has not answered its first request yet.
+         *
+         *     Until the step `starting`, its instance only holds its capacity and its volume.
+         */
+        ModelPreparation: {
+            /**
+             * Step
+             * @default reserving
+             * @enum {string}
+             */
+            step: "reserving" | "downloading" | "uploading" | "starting";
+            /**
+             * Done Bytes
+             * @default 0
+             */
+            done_bytes: number;
+            /**
+             * Total Bytes
+             * @default 0
+             */
+            total_bytes: number;
         };
         /**
          * ModelReplica
@@ -15812,6 +15866,43 @@ export interface components {
              * @default 0
              */
             open_requests: number;
+        };
+        /**
+         * ModelShape
+         * @description The dimensions of a model, from `config.json` or a GGUF header. Zero means unknown.
+         */
+        ModelShape: {
+            /**
+             * Architecture
+             * @default
+             * @example LlamaForCausalLM
+             */
+            architecture?: string;
+            /**
+             * Layers
+             * @default 0
+             */
+            layers?: number;
+            /**
+             * Kv Heads
+             * @default 0
+             */
+            kv_heads?: number;
+            /**
+             * Head Size
+             * @default 0
+             */
+            head_size?: number;
+            /**
+             * Max Context Length
+             * @default 0
+             */
+            max_context_length?: number;
+            /**
+             * Is Embedding
+             * @default false
+             */
+            is_embedding?: boolean;
         };
         /**
          * ModelUsage
@@ -15870,6 +15961,25 @@ export interface components {
             replicas: components["schemas"]["ModelReplica"][];
             /** Usage */
             usage: components["schemas"]["ModelUsage"][];
+        };
+        /**
+         * ModelWeights
+         * @description The files that an engine needs in order to run a model.
+         */
+        ModelWeights: {
+            /** Files */
+            files: components["schemas"]["ModelFile"][];
+            /**
+             * @default {
+             *       "architecture": "",
+             *       "layers": 0,
+             *       "kv_heads": 0,
+             *       "head_size": 0,
+             *       "max_context_length": 0,
+             *       "is_embedding": false
+             *     }
+             */
+            shape?: components["schemas"]["ModelShape"];
         };
         /**
          * Move
@@ -19692,6 +19802,9 @@ export interface components {
             bound_apps: string[];
             /** Is Configured */
             is_configured: boolean;
+            /** Model */
+            model: string;
+            preparation: components["schemas"]["ModelPreparation"] | null;
             /** Created By */
             created_by: string;
             /**
@@ -21676,6 +21789,42 @@ export interface components {
             credentials: {
                 [key: string]: components["schemas"]["CredentialScope"];
             };
+        };
+        /**
+         * ServeModelBody
+         * @description A model to run.
+         *
+         *     Attributes:
+         *         source: `ORG/NAME[:FILE or :QUANTIZATION][@REVISION]` on Hugging Face. With `upload`, any name for the files.
+         *         upload: The files that the client stores in the directory `weights` of the server's volume, once the
+         *             resource's `preparation` has reached the step `uploading`.
+         *         name: The name by which clients request it. Defaults to `ORG/NAME`, or to the `source` of an upload.
+         *         engine: A resource type with an `engine` section. Defaults to the first that can run the model.
+         *         config: Settings of that type. They replace the estimates.
+         *         token_secret: The name of a secret with an access token, for a gated or private repository.
+         * @example {
+         *       "source": "HuggingFaceTB/SmolLM2-135M-Instruct"
+         *     }
+         */
+        ServeModelBody: {
+            /** Source */
+            source: string;
+            upload?: components["schemas"]["ModelWeights"] | null;
+            /** Name */
+            name?: string | null;
+            /** Engine */
+            engine?: string | null;
+            /** Provider */
+            provider?: string | null;
+            /**
+             * Config
+             * @default {}
+             */
+            config?: {
+                [key: string]: boolean | number | string;
+            };
+            /** Token Secret */
+            token_secret?: string | null;
         };
         /**
          * ServedPort
@@ -29385,6 +29534,37 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ModelList"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    serveModel: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ServeModelBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAccepted"];
                 };
             };
             default: components["responses"]["Problem"];
