@@ -42,7 +42,7 @@ class ModelReplica(Value):
 
 
 class ModelCaller(Value):
-    """Who sends a request: a principal of this node in a project, or with `node`, a member of the network."""
+    """The sender of a request: a principal of this node in a project, or with `node`, a member of the network."""
 
     name: str
     project: str = DEFAULT_PROJECT
