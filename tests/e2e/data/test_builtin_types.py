@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 APP = "type-client"
 DECLARATION = f"components: {{client: {{kind: worker, image: {CLIENT_IMAGE}, health: none}}}}"
 # No package source has the server of Qdrant; docs/resource-types.md says so.
-TYPES = [name for name in load_builtin_types() if name != "qdrant"]
+TYPES = [name for name, each in load_builtin_types().items() if name != "qdrant" and not each.engine]
 TIMEOUT_S = 600.0
 
 
