@@ -135,6 +135,7 @@ class ResourceTypeView(Value):
         has_data: Whether its resources have volumes.
         is_mounted: Whether a binding mounts its volume, instead of opening a network path.
         can_rotate: Whether its resources have a generated password.
+        is_engine: Whether its resources are model servers, which `POST /api/v1/models` creates.
     """
 
     name: str = Field(examples=["postgres"])
@@ -145,6 +146,7 @@ class ResourceTypeView(Value):
     has_data: bool
     is_mounted: bool
     can_rotate: bool
+    is_engine: bool
 
 
 class ResourceTypeList(Value):

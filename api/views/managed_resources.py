@@ -78,6 +78,7 @@ def list_type_views(catalog: ResourceCatalog) -> list[ResourceTypeView]:
             has_data=bool(each.volumes),
             is_mounted=each.binding.mount is not None,
             can_rotate=each.has_password,
+            is_engine=each.engine is not None,
         )
         for name, each in sorted(catalog.types.items())
     ]

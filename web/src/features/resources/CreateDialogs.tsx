@@ -41,7 +41,7 @@ export function CreateResourceDialog({ onClose }: { onClose: () => void }) {
     capacity: can("task.run"),
     plugin: can("node.attach_resources"),
   };
-  const types = (query.data ?? []).filter(({ kind }) => isOffered[kind]);
+  const types = (query.data ?? []).filter(({ kind, is_engine }) => isOffered[kind] && !is_engine);
   const type = types.find(({ name }) => name === typeName);
   const settings = type?.settings ?? {};
   const values = edits ?? getInitialValues(settings);
