@@ -5524,6 +5524,7 @@ class ResourceTypeView(TypedDict):
     has_data: bool
     is_mounted: bool
     can_rotate: bool
+    is_engine: bool
 
 
 @final

@@ -20250,6 +20250,7 @@ export interface components {
          *         has_data: Whether its resources have volumes.
          *         is_mounted: Whether a binding mounts its volume, instead of opening a network path.
          *         can_rotate: Whether its resources have a generated password.
+         *         is_engine: Whether its resources are model servers, which `POST /api/v1/models` creates.
          */
         ResourceTypeView: {
             /**
@@ -20281,6 +20282,8 @@ export interface components {
             is_mounted: boolean;
             /** Can Rotate */
             can_rotate: boolean;
+            /** Is Engine */
+            is_engine: boolean;
         };
         /**
          * Resources
