@@ -56,7 +56,7 @@ class ResourceOperations:
             placement=body.placement,
         )
         if context.resource_catalog.types[body.type].engine:
-            hint = f"Run `iarnet models serve MODEL --engine {body.type}` (API: `POST /api/v1/models`)."
+            hint = f"Run `iarnet models serve MODEL --engine {body.type}`."
             raise InvalidInput(f"A server of the type {body.type} needs a model.", where="type", hint=hint)
         _check_fields(resource, body)
         if body.url is not None:

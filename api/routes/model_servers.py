@@ -26,13 +26,13 @@ from iarnet.errors import (
     RepositoryNotFound,
     SourceError,
 )
-from iarnet.inference.serving import ServerRequest, build_server
-from iarnet.inference.weights import allows_code, select_files
+from iarnet.inference.creation import ServerRequest, build_server
 from iarnet.models.access import Resource
 from iarnet.models.base import PlainText, Value
 from iarnet.models.devices import ModelName
 from iarnet.models.managed_resource import ResourceConfig
 from iarnet.models.model_serving import SERVE_WORKFLOW, ModelWeights, ServeRequest
+from iarnet.models.model_weights import allows_code, select_files
 
 router = APIRouter(prefix="/api/v1/models", tags=["models"])
 

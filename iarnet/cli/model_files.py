@@ -10,8 +10,8 @@ from pathlib import Path
 from iarnet.cli.output import ConsoleOutput
 from iarnet.cli.transfers import show_progress
 from iarnet.errors import InvalidInput
-from iarnet.inference.weights import HEADER_BYTES, find_shape_file, parse_shape, select_files
 from iarnet.models.model_serving import ModelFile, ModelWeights
+from iarnet.models.model_weights import HEADER_BYTES, find_shape_file, parse_shape, select_files
 from iarnet.runtime.transfer_agent import Tree
 
 

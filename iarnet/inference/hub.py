@@ -23,8 +23,8 @@ from iarnet.errors import (
     RepositoryNotFound,
     SourceError,
 )
-from iarnet.inference.weights import HEADER_BYTES, find_shape_file, parse_shape, select_files
 from iarnet.models.model_serving import HubSource, ModelFile, ModelWeights
+from iarnet.models.model_weights import HEADER_BYTES, find_shape_file, parse_shape, select_files
 from iarnet.secrets.base import SecretStore
 from iarnet.secrets.credentials import read_workload_secret
 

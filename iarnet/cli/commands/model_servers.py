@@ -105,7 +105,7 @@ def _serve_local_files(
     """Request a server, and upload the files that its volume lacks."""
     from iarnet.cli.model_files import read_local_model
     from iarnet.cli.volume_copy import VolumeCopy
-    from iarnet.inference.weights import allows_code
+    from iarnet.models.model_weights import allows_code
     from iarnet.models.resource_type import RESOURCE_COMPONENT, WEIGHTS_DIRECTORY, WEIGHTS_VOLUME
 
     if body["token_secret"]:

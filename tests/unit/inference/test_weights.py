@@ -6,8 +6,8 @@ import struct
 import pytest
 
 from iarnet.errors import InvalidInput
-from iarnet.inference.weights import parse_shape, select_files
 from iarnet.models.model_serving import ModelShape
+from iarnet.models.model_weights import parse_shape, select_files
 
 TENSORS = ["1_Pooling/config.json", "config.json", "model-00001-of-00002.safetensors", "tokenizer.model"]
 OTHERS = ["README.md", "consolidated.safetensors", "pytorch_model.bin", "modeling.py", "onnx/a.json", "../a.json"]

@@ -12,7 +12,7 @@ from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.data.resource_types.catalog import load_builtin_types
 from iarnet.data.resource_types.templates import DECLARATION_FILE, render_declaration
 from iarnet.errors import InsufficientCapacity, InvalidInput
-from iarnet.inference.sizing import ServerSize, estimate_kv_cache_bytes, select_engines, size_server
+from iarnet.inference.server_size import ServerSize, estimate_kv_cache_bytes, select_engines, size_server
 from iarnet.models.component import Component
 from iarnet.models.devices import Device
 from iarnet.models.model_serving import ModelFile, ModelShape, ModelWeights

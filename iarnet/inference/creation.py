@@ -9,7 +9,7 @@ from datetime import datetime
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
-from iarnet.inference.sizing import select_engines, size_server
+from iarnet.inference.server_size import select_engines, size_server
 from iarnet.models.access import Resource
 from iarnet.models.devices import MAX_MODEL_LENGTH
 from iarnet.models.managed_resource import ManagedResource, ModelPreparation, ResourcePlacement
