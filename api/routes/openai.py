@@ -44,6 +44,6 @@ async def call_model(
     """Send a request to a replica of the model that its body names."""
     parsed = parse_request(request.scope["route"].path.removeprefix("/v1/"), await request.body())
     if not principal.may_call_model(parsed.model):
-        hint = "Request a model that `GET /v1/models` lists, or use another token."
+        hint = "Use another token, or one of the models that `iarnet admin tokens ls` shows for this one."
         raise Forbidden(f"This token may not call the model {parsed.model!r}.", where="model", hint=hint)
     return ModelResponse(inference.router, ModelCaller(name=principal.name, project=project), parsed)

@@ -294,7 +294,7 @@ class ModelRouter:
 def create_unknown_model_error(model: str, closed_nodes: Sequence[str] = ()) -> NotFound:
     """Return the error for a model that nobody offers. `closed_nodes` names the members without remote access."""
     note = f" Remote access is off on {', '.join(closed_nodes)}, which may have it." if closed_nodes else ""
-    hint = "List the models with `GET /v1/models` or `iarnet models ls`."
+    hint = "List the models with `iarnet models ls`."
     return NotFound(f"The model {model!r} is not offered to this node.{note}", where="model", hint=hint)
 
 
