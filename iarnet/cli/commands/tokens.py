@@ -8,6 +8,7 @@ from iarnet.cli.command_groups import Command
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
+from iarnet.models.names import DEFAULT_PROJECT
 from iarnet.models.quantity import parse_duration
 
 
@@ -51,7 +52,7 @@ def create_token(
     if models and (role or actions or all_projects):
         hint = "Omit --role, --action and --all-projects."
         raise InvalidInput("A token for models can only call them, in one project.", where="--model", hint=hint)
-    project = None if all_projects else session.client.project
+    project = None if all_projects else session.client.project or (DEFAULT_PROJECT if models else None)
     if (all_projects and session.project) or not (all_projects or project):
         hint = "Pass either --project NAME or --all-projects."
         raise InvalidInput("The token's projects are not clear.", where="--project", hint=hint)
