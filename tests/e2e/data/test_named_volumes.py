@@ -155,7 +155,8 @@ def test_volume_is_copied_moved_backed_up_and_restored(tmp_path: Path) -> None:
         copy_with_interruption(node, "corpus:v1", str(tmp_path / "copy"))
         assert describe(tmp_path / "copy") == describe(data)
         assert node.ok("--json", "backups", "schedules", "ls").json["schedules"] == []
-        details = [each["details"] for each in node.api("GET", "/api/v1/audit?action=app.exec").json()["records"]]
+        records = node.api("GET", "/api/v1/audit?action=resource.bind").json()["records"]
+        details = [each["details"] for each in records]
         assert {(each.get("direction"), each.get("path")) for each in details} >= {
             ("upload", "v1"),
             ("download", "v1"),

@@ -109,7 +109,7 @@ def test_lists_volumes_and_deletes_only_unneeded_ones(
     ]
     assert refuse(f"{app}/db/data", "--force") == "Conflict"
     assert refuse(f"{app}/db/other") == refuse(f"{app}/old/data", "--provider", "other") == "NotFound"
-    assert refuse("data") == "InvalidInput"
+    assert (refuse("data"), refuse("db/data")) == ("NotFound", "InvalidInput")
     running.ok("volumes", "rm", f"{app}/old/data", "--yes")
 
     running.ok("apps", "stop", app)
