@@ -13,6 +13,7 @@ from iarnet.data.bindings.validation import build_binding, require_removable
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import Conflict
 from iarnet.models.app import AppEvent
+from iarnet.models.model_binding import is_model_key
 from iarnet.models.resource_binding import (
     BindingPhase,
     BindingUpdate,
@@ -60,6 +61,9 @@ class BindingActivities:
         """Change the phase of a binding or delete it, unless it is gone with its application."""
         bindings = self._store.resource_bindings
         if update.phase is None:
+            for binding in await bindings.list_bindings(update.app, update.resource):
+                for key in filter(is_model_key, binding.env):
+                    await self._secrets.delete(key.secret or "")
             await bindings.delete(update.app, update.resource)
         elif await bindings.list_bindings(update.app, update.resource):
             await bindings.set_phase(update.app, update.resource, update.phase)

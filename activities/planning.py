@@ -468,7 +468,7 @@ class PlanningActivities:
     async def _create_release_planner(
         self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot
     ) -> ReleasePlanner:
-        bound = {each.binding.resource for each in revision.bindings}
+        bound = {each.binding.resource for each in revision.bindings if not each.binding.model}
         created = {each.name for each in prepare.applied if (each.section, each.action) == ("resources", "create")}
         environment = await self._store.environments.find(revision.app) if bound and not snapshot.previous else None
         if environment and environment.preview and environment.preview.databases == "empty":

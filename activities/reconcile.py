@@ -25,6 +25,7 @@ from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.instance import Instance
+from iarnet.models.model_binding import MODELS_APP
 from iarnet.models.plan import ChangeCause
 from iarnet.models.reconciliation import (
     DriftAction,
@@ -198,7 +199,7 @@ class ReconcileActivities:
             foreign = frozenset({*(each.app for each in resources), *stored.apps_here} - own)
         else:
             foreign = frozenset(entry.claim.app for entry in adopted if entry.is_origin)
-        foreign |= {TASK_APP}
+        foreign |= {TASK_APP, MODELS_APP}
         if request.actor == SYSTEM_ACTOR:  # only a user may discard what a restored store does not know
             own_instances = (each.instance for each in resources if each.instance and each.app not in foreign)
             foreign |= (newer := await select_newer_apps(self._store, own_instances))
@@ -212,8 +213,8 @@ class ReconcileActivities:
         states = await store.providers.list_states()
         leases = await store.ledger.list_leases(provider_id=provider_id)
         ports = await store.ledger.list_ports(provider_id)
-        services = await store.traffic.list_services(provider_id=provider_id)
-        endpoints = await store.traffic.list_endpoints(provider_id=provider_id)
+        services = [s for s in await store.traffic.list_services(provider_id=provider_id) if s.app != MODELS_APP]
+        endpoints = [e for e in await store.traffic.list_endpoints(provider_id=provider_id) if e.app != MODELS_APP]
         ended = [row for row in rows if row.provider_id == provider_id and row.state == "exited"]
         job_instances = {t.attempts[-1].instance for t in await store.tasks.list_tasks(ACTIVE_STATES) if t.job}
         apps = await self._apps()

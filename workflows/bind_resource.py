@@ -40,7 +40,7 @@ class BindResource:
             raise_if_cancelled()
             if request.copy_data:
                 await self._copy()
-            result = await self._change.apply(f"deploying with {request.resource}")
+            result = await self._change.apply(f"deploying with {request.title}")
         except (FailureError, asyncio.CancelledError) as error:
             await shield_from_cancel(self._revert())
             raise_if_cancelled()
@@ -72,7 +72,7 @@ class BindResource:
         await self._change.set_phase("bound")
 
     async def _revert(self) -> None:
-        app, resource = self._request.app, self._request.resource
+        app, resource = self._request.app, self._request.title
         try:
             await self._change.remove("reverting")
         except FailureError as error:

@@ -5,8 +5,11 @@ from typing import Annotated
 
 from fastapi import APIRouter, Body, Path, Query, Request, Response
 
+from api.access import authorize
+from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
+from api.model_bindings import find_named_model, require_known_models
 from api.permissions import PrincipalDep, authorize_resource, require
 from api.runs.starter import RunAccepted
 from iarnet.data.bindings.rotation import require_rotatable
@@ -17,22 +20,26 @@ from iarnet.errors import (
     ChangeInProgress,
     ConfirmationRequired,
     Conflict,
+    IarnetError,
     InvalidComponent,
+    InvalidInput,
     NotFound,
     PrerequisiteMissing,
 )
 from iarnet.models.access import Resource
 from iarnet.models.base import AppName, Value
+from iarnet.models.model_binding import name_model_binding
 from iarnet.models.resource_binding import BindingOptions, BindRequest, RotateRequest, UnbindRequest
-from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1", tags=["resources"])
 
 _ResourceName = Annotated[AppName, Path(examples=["main"])]
 _RUN_ERRORS = (NotFound, Conflict, ChangeInProgress, PrerequisiteMissing)
+_MODEL_HINT = "No node serves a model of that name either: see `iarnet models ls`."
 _EXAMPLES = [
     {"resource": "main"},
     {"resource": "main", "replaces": "postgres", "copy_data": True},
+    {"model": "HuggingFaceTB/SmolLM2-135M-Instruct"},
     {"resource": "uploads", "components": ["web"], "path": "/srv/uploads", "read_only": True},
 ]
 
@@ -53,7 +60,7 @@ class ResourceBindingList(Value):
 async def list_app_bindings(app: AppName, context: ContextDep) -> ResourceBindingList:
     """Return the resources that are bound to an application, and whether each binding is in effect."""
     await context.store.apps.get(app)
-    return await _load_bindings(context.store, app=app)
+    return await _load_bindings(context, app=app)
 
 
 @router.post(
@@ -73,13 +80,25 @@ async def bind_resource(
     starter: StarterDep,
     principal: PrincipalDep,
 ) -> RunAccepted:
-    """Start binding a resource of the application's project. A running application is deployed again with it.
+    """Start binding a model, or a resource of the project. A running application is deployed again with it.
 
     If that fails, the binding is removed again. `copy_data` replaces the resource's data after a backup, and also
-    needs the permission `resource.delete`.
+    needs the permission `resource.delete`. A model needs `model.call`. `resource` may also name it or its server.
     """
     project = (await context.store.apps.get(app)).project
-    await authorize_resource(request, "resource.bind", Resource(kind="resource", name=body.resource))
+    if model := body.model or await find_named_model(context, body.resource, project):
+        authorize(principal, "model.call", Resource(kind="app", name=app, project=project))
+        if body.replaces or body.path or body.read_only:
+            hint = "Leave out replaces, path and read_only."
+            raise InvalidInput(f"{model} is a model, which has no data or files.", where=model, hint=hint)
+        body = BindingOptions(model=model, components=body.components, prefix=body.prefix)
+        require_known_models(context, [model])
+    else:
+        try:
+            await authorize_resource(request, "resource.bind", Resource(kind="resource", name=body.resource))
+            await context.store.resources.get(body.resource)
+        except NotFound as error:
+            raise NotFound(error.message, where=error.where, hint=f"{error.hint} {_MODEL_HINT}") from None
     if body.copy_data:
         await authorize_resource(request, "resource.delete", Resource(kind="app", name=app))
     may_add = principal.is_allowed("app.add_capabilities", project)
@@ -98,7 +117,7 @@ async def bind_resource(
 )
 async def unbind_resource(
     app: AppName,
-    bound: Annotated[AppName, Path(description="The name of the resource.", examples=["main"])],
+    bound: Annotated[AppName, Path(description="The binding's `resource`.", examples=["main"])],
     response: Response,
     context: ContextDep,
     starter: StarterDep,
@@ -108,7 +127,13 @@ async def unbind_resource(
     ] = False,
 ) -> RunAccepted:
     """Start removing a binding. It stays if the application does not start without it. No data is deleted."""
-    may_add = principal.is_allowed("app.add_capabilities", (await context.store.apps.get(app)).project)
+    project = (await context.store.apps.get(app)).project
+    may_add = principal.is_allowed("app.add_capabilities", project)
+    stored = {each.resource for each in await context.store.resource_bindings.list_bindings(app)}
+    if bound not in stored:
+        is_model = name_model_binding(bound) in stored
+        derived = name_model_binding(bound if is_model else await find_named_model(context, bound, project) or bound)
+        bound = derived if derived in stored else bound
     unbind = UnbindRequest(app=app, resource=bound, restore_replaced=restore_replaced, may_add_capabilities=may_add)
     await require_removable(context.store, unbind)
     return _set_location(response, await starter.start_exclusive("UnbindResource", unbind, f"bind.{app}"))
@@ -124,7 +149,7 @@ async def unbind_resource(
 async def list_resource_bindings(resource: _ResourceName, context: ContextDep) -> ResourceBindingList:
     """Return the applications that a resource is bound to, and whether each binding is in effect."""
     await context.store.resources.get(resource)
-    return await _load_bindings(context.store, resource=resource)
+    return await _load_bindings(context, resource=resource)
 
 
 @router.post(
@@ -144,12 +169,22 @@ async def rotate_credentials(
     return _set_location(response, await starter.start_exclusive("RotateCredentials", rotate, f"rotate.{resource}"))
 
 
-async def _load_bindings(store: Store, app: str | None = None, resource: str | None = None) -> ResourceBindingList:
+async def _load_bindings(
+    context: ApiContext, app: str | None = None, resource: str | None = None
+) -> ResourceBindingList:
     found = []
-    for binding in await store.resource_bindings.list_bindings(app, resource):
+    for binding in await context.store.resource_bindings.list_bindings(app, resource):
         with suppress(NotFound):
-            found.append(await describe_binding(store, binding))
+            found.append(_check_model(context, await describe_binding(context.store, binding)))
     return ResourceBindingList(bindings=found)
+
+
+def _check_model(context: ApiContext, status: BindingStatus) -> BindingStatus:
+    try:
+        require_known_models(context, [status.model] if status.model and status.state == "active" else [])
+    except IarnetError as error:
+        return status.model_copy(update={"state": "pending", "message": f"{error.message} {error.hint}"})
+    return status
 
 
 def _set_location(response: Response, run: RunAccepted) -> RunAccepted:

@@ -4,8 +4,10 @@ from typing import Annotated
 
 from fastapi import APIRouter, Body, Depends, Query
 
+from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
+from api.model_bindings import require_known_models
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep, authorize_specs
 from api.secret_scope import SecretScopeDep
@@ -59,9 +61,11 @@ async def create_claim(
     project: ProjectDep,
     key: IdempotencyKeyDep,
     scope: SecretScopeDep,
+    context: ContextDep,
 ) -> Claim:
     """Queue a container that is kept running until it is stopped. One that can never fit is refused."""
     authorize_specs(principal, [submission.spec.container], project)
+    require_known_models(context, submission.spec.container.models)
     container = await resolve_task_source(scope, submission.spec.container)
     spec = submission.spec.model_copy(update={"container": container})
     return await claims.create(spec, principal.name, key, project=project)

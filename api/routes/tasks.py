@@ -11,6 +11,7 @@ from api.access import authorize
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
+from api.model_bindings import require_known_models
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.secret_scope import SecretScopeDep
 from api.streaming.sse import sse_openapi_responses, sse_response
@@ -75,11 +76,13 @@ TasksDep = Annotated[TaskService, Depends(_get_task_service)]
 
 
 def authorize_specs(principal: Principal, specs: Sequence[TaskSpec], project: str | None = None) -> None:
-    """Raise `Forbidden` unless the principal may run the specs' processes on a host, and mount their volumes."""
+    """Raise `Forbidden` unless the principal may run the specs' processes, and use their volumes and models."""
     if any(spec.type == "process" for spec in specs):
         authorize(principal, "task.run_process", Resource(kind="task", project=project))
     if any(volume.name for spec in specs for volume in spec.volumes):
         authorize(principal, "resource.bind", Resource(kind="task", project=project))
+    if any(spec.models for spec in specs):
+        authorize(principal, "model.call", Resource(kind="task", project=project))
 
 
 def authorize_output(principal: Principal, task: Task) -> None:
@@ -103,9 +106,11 @@ async def submit_tasks(
     project: ProjectDep,
     key: IdempotencyKeyDep,
     scope: SecretScopeDep,
+    context: ContextDep,
 ) -> TaskList:
     """Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused."""
     authorize_specs(principal, submission.tasks, project)
+    require_known_models(context, (model for spec in submission.tasks for model in spec.models))
     submission = TaskSubmission(tasks=tuple([await resolve_task_source(scope, spec) for spec in submission.tasks]))
     return TaskList(tasks=await tasks.submit(submission, principal.name, project, key=key))
 

@@ -50,9 +50,7 @@ def export_settings(configuration: AppConfiguration) -> tuple[str, tuple[str, ..
                 continue
             del values["repositories" if isinstance(entry, PreviewPolicy) else "certificate"]
         entries[key] = values
-    needed = [
-        f"the resource {b.resource}" for b in configuration.bindings if b.resource not in configuration.resources
-    ]
+    needed = [f"the resource {name}" for name in configuration.bound_resources if name not in configuration.resources]
     if target := entries.get("backup_schedule", {}).get("target"):
         needed.append(f"the backup target {target}")
     notes += [f"On another node, create {each} first. The file only refers to it." for each in needed]

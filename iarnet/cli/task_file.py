@@ -27,7 +27,7 @@ _DEVICE_FIELDS = {"gpu_models": "gpu_models", "devices": "counts"}
 _SPEC_KEYS = (TaskSpec.model_fields.keys() - {path[0] for path in _QUANTITY_NAMES}) | {*QUANTITIES, *_DEVICE_FIELDS}
 # Scalars below these keys are taken as written, so that `[sleep, 010]` and `DEBUG: true` need no quotes.
 _TEXT_KEYS = {
-    *("name", "image", "command", "entrypoint", "env", "secrets", "user"),
+    *("name", "image", "command", "entrypoint", "env", "secrets", "models", "user"),
     *("depends_on", "placement", "allocation", "checkpoint_target"),
 }
 

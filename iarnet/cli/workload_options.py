@@ -73,6 +73,10 @@ class WorkloadOptions:
     stop_grace_period: Annotated[
         _Text, typer.Option(metavar="DURATION", help="Time between SIGTERM and SIGKILL.")
     ] = None
+    models: Annotated[
+        list[str] | None,
+        typer.Option("--model", metavar="MODEL", help="Set OPENAI_BASE_URL and a key for this model. Repeatable."),
+    ] = None
     checkpoint_target: Annotated[
         _Text,
         typer.Option(metavar="NAME", help="Copy IARNET_CHECKPOINT_DIR, or a claim's home, to this backup target."),
@@ -145,7 +149,7 @@ class WorkloadOptions:
             parse_quantity_options(bandwidth=self.bandwidth, shm_size=self.shm_size),
             {"pids_limit": self.pids_limit, "options": _parse_ulimits(self.ulimits)},
             parse_quantity_options(checkpoint_interval=self.checkpoint_interval),
-            {"checkpoint_target": self.checkpoint_target},
+            {"checkpoint_target": self.checkpoint_target, "models": self.models or None},
             {"devices": devices if any(devices.values()) else None},
         )
 

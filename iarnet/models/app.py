@@ -121,8 +121,8 @@ class Revision(Value):
         return self.skipped_components.get(component, self.tree)
 
     def list_bindings(self, component: str) -> list[ResourceBinding]:
-        """Return the bindings that apply to a component."""
-        return [each.binding for each in self.bindings if component in each.components]
+        """Return the bindings of resources, but not of models, that apply to a component."""
+        return [each.binding for each in self.bindings if component in each.components and not each.binding.model]
 
     def get_component(self, name: str) -> Component | None:
         """Return the component with this name, or None."""

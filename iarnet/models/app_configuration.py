@@ -62,6 +62,11 @@ class AppSettings(Value):
     push: PushSettings | None = None
     previews: PreviewPolicy = PreviewPolicy()
 
+    @property
+    def bound_resources(self) -> list[str]:
+        """The names of the bound resources, without models."""
+        return [each.resource for each in self.bindings if not each.model]
+
     def list_entries(self) -> dict[str, Value]:
         """Return the entries by keys such as `domains.shop.example.org`, `autoscalers.web` and `push`."""
         return {key: entry for key, _, entry in self.iterate_entries()}
@@ -106,7 +111,8 @@ class AppConfiguration(AppSettings):
 
 def dump_entry(entry: Value) -> dict[str, Any]:
     """Return an entry as `iarnet.yaml` has it, without default values."""
-    return entry.model_dump(mode="json", exclude_defaults=True)
+    derived = {"resource"} if isinstance(entry, BindingOptions) and entry.model else None
+    return entry.model_dump(mode="json", exclude_defaults=True, exclude=derived)
 
 
 def parse_entry(key: str, values: dict[str, Any] | None) -> Value | None:

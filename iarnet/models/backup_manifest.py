@@ -104,6 +104,6 @@ class BackupManifest(Value):
             raise ValueError("the backup has no result")
         if not all(_VOLUME_KEY.fullmatch(part.volume) for part in self.backup.parts if part.volume):
             raise ValueError("a volume has an invalid key")
-        if self.configuration and {each.resource for each in self.configuration.bindings} != self.resources.keys():
+        if self.configuration and {*self.configuration.bound_resources} != self.resources.keys():
             raise ValueError("the resources are not those of the bindings")
         return self

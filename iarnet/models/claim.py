@@ -16,7 +16,7 @@ ClaimPhase = Literal["Pending", "Scheduled", "Running", "Stopping", "Stopped", "
 
 CONTAINER_FIELDS = frozenset(
     {"name", "image", "command", "entrypoint", "env", "secrets", "working_dir", "user", "stop_grace_period_s"}
-    | {"source", "shm_bytes", "pids_limit", "options", "volumes"}
+    | {"source", "shm_bytes", "pids_limit", "options", "volumes", "models"}
     | {"resources", "devices", "placement", "priority", "preemptible", "allocation"}
     | {"checkpoint_target", "checkpoint_interval_s"}
 )

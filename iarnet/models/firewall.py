@@ -7,6 +7,7 @@ from typing import Annotated, Literal, Self
 from pydantic import AfterValidator, Field, model_validator
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Timestamp, Value
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 
 FirewallRuleKind = Literal["allow-app", "restrict-sources", "deny-egress"]
 
@@ -106,11 +107,12 @@ class FirewallRule(FirewallRuleSpec):
 class AppLink(Value):
     """A listener in the network of the application `source` that leads to a port of another one.
 
-    `address`, `subnet` and `bridge` are those of the source's network.
+    `address`, `subnet` and `bridge` are those of the source's network. Tasks have one for each `project`.
     """
 
     rule_id: str = Field(pattern=RULE_ID_PATTERN)
     source: AppName
+    project: ProjectName = DEFAULT_PROJECT
     component: ComponentName
     port: _Port
     address: str

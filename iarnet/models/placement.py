@@ -12,7 +12,7 @@ from iarnet.models.workload import WorkloadType
 
 Capability = (
     Literal["volumes", "publish_ports", "port_forwarding", "disk_limit", "task_files", "usage", "proxy"]
-    | Literal["redirects", "acme", "engine", "registry", "secrets"]
+    | Literal["redirects", "acme", "engine", "registry", "secrets", "models"]
     | FirewallRuleKind
 )
 
@@ -28,6 +28,9 @@ class Requirement(NamedTuple):
     capability: Capability
     use: str
     may_stay: bool = False
+
+
+MODEL_ACCESS = Requirement("models", "calls a model")
 
 
 class PlacementDemand(Value):

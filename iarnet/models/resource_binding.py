@@ -1,6 +1,6 @@
-"""Bindings, which give an application access to a managed resource (decision 0183)."""
+"""Bindings, which give an application access to a managed resource or a model (decisions 0183 and 0335)."""
 
-from typing import Annotated, Literal, Self
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, StringConstraints, model_validator
 
@@ -9,6 +9,8 @@ from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp,
 from iarnet.models.change_lock import Initiator
 from iarnet.models.component import EnvVar, SharedMount
 from iarnet.models.container import ContainerPath
+from iarnet.models.devices import ModelName
+from iarnet.models.model_binding import name_model_binding
 
 BindingPhase = Literal["copying", "bound", "unbinding"]
 """While `copying`, the replaced component runs without its clients. While `unbinding`, revisions ignore it."""
@@ -17,9 +19,12 @@ VariablePrefix = Annotated[str, StringConstraints(pattern=r"^([A-Za-z_][A-Za-z0-
 
 
 class BindingOptions(Value):
-    """How a resource is bound to an application."""
+    """How a resource or a model is bound to an application."""
 
-    resource: AppName = Field(examples=["main"])
+    resource: AppName = Field(
+        default="", description="Omit it with `model`, from which it is then derived.", examples=["main"]
+    )
+    model: ModelName | None = Field(default=None, description="A model of any trusted node.", examples=[None])
     components: tuple[ComponentName, ...] = Field(
         default=(),
         max_length=100,
@@ -36,6 +41,26 @@ class BindingOptions(Value):
     )
     path: ContainerPath | None = Field(default=None, description="Where a file resource is mounted.")
     read_only: StrictBoolean = Field(default=False, description="Mount a file resource read-only.")
+
+    @property
+    def title(self) -> str:
+        """The name of the model or the resource."""
+        return self.model or self.resource
+
+    @model_validator(mode="before")
+    @classmethod
+    def _derive_resource(cls, data: Any) -> Any:
+        if isinstance(data, dict) and isinstance(data.get("model"), str) and not data.get("resource"):
+            return data | {"resource": name_model_binding(data["model"])}
+        return data
+
+    @model_validator(mode="after")
+    def _require_one_subject(self) -> Self:
+        if not self.resource or (self.model and self.resource != name_model_binding(self.model)):
+            raise ValueError("needs either resource or model")
+        if self.model and (self.replaces or self.path or self.read_only):
+            raise ValueError("replaces, path and read_only do not apply to a model")
+        return self
 
     @model_validator(mode="after")
     def _require_replaced_component(self) -> Self:

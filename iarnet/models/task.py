@@ -17,9 +17,10 @@ from iarnet.models.container import (
     ContainerPath,
     compute_max_pids_limit,
 )
-from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
+from iarnet.models.devices import DeviceGrant, DeviceNeeds, ModelName, is_grantable_amount
 from iarnet.models.instance import PortBinding
 from iarnet.models.job import JobRun
+from iarnet.models.model_binding import BASE_URL_VARIABLE, KEY_VARIABLE
 from iarnet.models.own_volume import OwnVolume
 from iarnet.models.preemption import Preemption, Priority
 from iarnet.models.project import DEFAULT_PROJECT
@@ -95,6 +96,8 @@ class TaskSpec(Value):
         source: The code from which a container's image is built, in place of `image`.
         command: The argument vector. Empty selects the image's default.
         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+        models: The models that a container may call, with `OPENAI_BASE_URL` and `OPENAI_API_KEY`. `OPENAI_MODEL` is
+            the first.
         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
         pids_limit: The most processes and threads. Zero selects a limit that follows the CPU and memory.
         options: Further options of a container.
@@ -127,6 +130,7 @@ class TaskSpec(Value):
     entrypoint: tuple[_Argument, ...] | None = Field(default=None, max_length=64)
     env: dict[EnvName, _Argument] = Field(default={}, max_length=256)
     secrets: dict[EnvName, _Reference] = Field(default={}, max_length=64)
+    models: tuple[ModelName, ...] = Field(default=(), max_length=16)
     working_dir: ContainerPath | None = None
     user: _Reference | None = None
     shm_bytes: _Amount = 0
@@ -229,6 +233,8 @@ class TaskSpec(Value):
             raise ValueError(f"{min(both)} is in both env and secrets")
         if self.uses_files and (taken := {INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE} & {*self.env, *self.secrets}):
             raise ValueError(f"{min(taken)} is set by the provider")
+        if self.models and (taken := {BASE_URL_VARIABLE, KEY_VARIABLE} & {*self.env, *self.secrets}):
+            raise ValueError(f"{min(taken)} is set by models")
         return self
 
 
@@ -246,8 +252,9 @@ _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
         "pids_limit",
         "options",
         "volumes",
+        "models",
     ),
-    "vm": ("source", "entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options", "volumes"),
+    "vm": ("source", "entrypoint", "user", "working_dir", "shm_bytes", "pids_limit", "options", "volumes", "models"),
 }
 
 

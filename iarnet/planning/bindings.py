@@ -7,7 +7,8 @@ from iarnet.models.app import Revision
 from iarnet.models.component import EnvVar
 from iarnet.models.firewall import GATEWAY_HOST
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.placement import PlacementDemand, Requirement
+from iarnet.models.model_binding import HOST_PLACEHOLDER, MODELS_APP, MODELS_COMPONENT
+from iarnet.models.placement import MODEL_ACCESS, PlacementDemand, Requirement
 from iarnet.models.resource_binding import ResourceBinding, format_address_placeholder
 from iarnet.models.resource_type import RESOURCE_COMPONENT
 
@@ -19,13 +20,18 @@ _CONNECTION = Requirement("allow-app", "is bound to a resource")
 
 def map_addresses(revision: Revision, get_service_host: GetServiceHost | None = None) -> dict[str, str]:
     """Return the value of each address placeholder: in a cluster with `get_service_host`, else behind a gateway."""
-    found = {}
+    found = map_model_address(get_service_host) if any(each.binding.model for each in revision.bindings) else {}
     for binding in _select_connected(each.binding for each in revision.bindings):
         host = get_service_host(binding.resource, RESOURCE_COMPONENT) if get_service_host else GATEWAY_HOST
         port = binding.port if get_service_host else binding.access_port
         found[format_address_placeholder(binding.resource, "host")] = host
         found[format_address_placeholder(binding.resource, "port")] = str(port)
     return found
+
+
+def map_model_address(get_service_host: GetServiceHost | None = None) -> dict[str, str]:
+    """Return the value of the placeholder for the host that serves models, as `map_addresses` does."""
+    return {HOST_PLACEHOLDER: get_service_host(MODELS_APP, MODELS_COMPONENT) if get_service_host else GATEWAY_HOST}
 
 
 def insert_addresses(spec: InstanceSpec, addresses: Mapping[str, str]) -> InstanceSpec:
@@ -55,6 +61,10 @@ def constrain_demand(demand: PlacementDemand, revision: Revision, locations: Map
     bindings = revision.list_bindings(demand.component) if demand.replicas else []
     if _select_connected(bindings):
         demand = demand.model_copy(update={"requirements": (*demand.requirements, _CONNECTION)})
+    if demand.replicas and any(
+        each.binding.model and demand.component in each.components for each in revision.bindings
+    ):
+        demand = demand.model_copy(update={"requirements": (*demand.requirements, MODEL_ACCESS)})
     for name in (binding.resource for binding in bindings if binding.mount and locations.get(binding.resource) != ""):
         pins = {*demand.replica_pins.values(), *filter(None, [demand.pinned])}
         if name not in locations or pins - {locations[name]}:

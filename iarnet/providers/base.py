@@ -449,7 +449,9 @@ class HostPorts(Protocol):
 class AppNetworks(Protocol):
     """A network per application, with addresses for a gateway. Declared by `capabilities.app_networks`."""
 
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
         """Return the application's network, creating it if necessary.
 
         Repeated calls return the same subnet and addresses.
@@ -459,6 +461,7 @@ class AppNetworks(Protocol):
             address_count: Number of service addresses to return. The gateway can listen on each of them.
             network_size: Number of instances that a new network must hold, in addition to their replacements during a
                 rolling update.
+            project: See `InstanceSpec.network_project`.
 
         Raises:
             InsufficientCapacity: No subnet is free, or the network has fewer service addresses.
@@ -470,7 +473,7 @@ class AppNetworks(Protocol):
 class NetworkLookup(Protocol):
     """A view of application networks that creates none. See `capabilities.firewall`."""
 
-    async def find_network(self, app: str) -> AppNetwork | None:
+    async def find_network(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return the application's network with its first service address, or None if it has no network."""
         ...
 

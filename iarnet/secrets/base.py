@@ -76,6 +76,11 @@ def webhook_secret_name(app: str) -> str:
     return f"@webhooks/{app}"
 
 
+def name_task_key_secret(project: str, task_id: str) -> str:
+    """Return the name of the secret in the key with which a task calls models. No other workload can name it."""
+    return qualify_secret_name(project, f"credentials/model-key-{task_id}")
+
+
 def credential_secret_name(credential: str) -> str:
     """Return the name of the secret that holds a Git credential.
 

@@ -9,6 +9,7 @@ from sqlalchemy import Connection, Row, bindparam, func, select, update
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
 from iarnet.models.app import App, AppOverrides, AppStatus, JobHistory
 from iarnet.models.control import ControlEntry
+from iarnet.models.model_binding import MODELS_APP, is_reserved_for_models
 from iarnet.models.problem import Problem
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.source import GitSource
@@ -33,7 +34,11 @@ from iarnet.store.tables import (
 from iarnet.store.traffic import increment_traffic_version
 
 _PROJECT = select(app_names.c.project).where(app_names.c.name == apps.c.name).scalar_subquery()
-_APPS = select(apps, func.coalesce(_PROJECT, DEFAULT_PROJECT).label("project")).order_by(apps.c.name)
+_APPS = (
+    select(apps, func.coalesce(_PROJECT, DEFAULT_PROJECT).label("project"))
+    .where(apps.c.name != MODELS_APP)
+    .order_by(apps.c.name)
+)
 _CONTROLS = select(app_controls.c.entry)
 _RESOURCE_NAMES = select(managed_resources.c.name)
 _ANY_SOURCE = select(sources.c.commit).limit(1)
@@ -166,6 +171,8 @@ def create_app(
     """
     if is_task_app(name) or is_task_image_app(name):
         raise InvalidInput(f"The name {name} is reserved for tasks.", where="name", hint="Choose another name.")
+    if is_reserved_for_models(name):
+        raise InvalidInput(f"The name {name} is reserved for models.", where="name", hint="Choose another name.")
     if not git.declaration and select_rows(connection, _RESOURCE_NAMES, name=name).first():
         hint = f"Choose another name, or manage it with `iarnet resources show {name}`."
         raise AlreadyExists(f"The name {name} is already used by a resource.", where=name, hint=hint)
@@ -195,6 +202,13 @@ def insert_app(connection: Connection, app: App, now: datetime) -> App:
     project = ensure_app_project(connection, app.name, now)
     connection.execute(apps.insert(), {key: value for key, value in app if key != "project"})
     return app.model_copy(update={"project": project})
+
+
+def ensure_models_app(connection: Connection, now: datetime) -> None:
+    """Insert the row to which the services of `MODELS_APP` refer. No query for applications returns it."""
+    if not select_rows(connection, select(apps.c.name), name=MODELS_APP).first():
+        app = _new_app(name=MODELS_APP, git=GitSource(url=MODELS_APP), created_at=now, updated_at=now)
+        connection.execute(apps.insert(), {key: value for key, value in app if key != "project"})
 
 
 def _require_same_repository(app: App, git: GitSource) -> App:

@@ -7,7 +7,8 @@ from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.firewall import ACCESS_PORTS, MAX_RULES, FirewallRule, FirewallState
-from iarnet.store.apps import find_app, read_app
+from iarnet.models.model_binding import MODELS_APP, MODELS_PORT
+from iarnet.store.apps import ensure_models_app, find_app, read_app
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import firewall_rules, firewall_states
@@ -62,6 +63,9 @@ class SqlFirewallRepository:
             increment_traffic_version(connection)
             if state == FirewallState(app=state.app, provider_id=state.provider_id):
                 delete_rows(connection, firewall_states, **key)
+            elif state.app == MODELS_APP:
+                ensure_models_app(connection, state.applied[0].created_at)
+                upsert_row(connection, firewall_states, key, {"state": state})
             elif find_app(connection, state.app):
                 upsert_row(connection, firewall_states, key, {"state": state})
 
@@ -108,7 +112,7 @@ def _select_access_port(connection: Connection, rule: FirewallRule) -> int:
     taken = {each.access_port for each in select_rows(connection, _RULES, source_app=rule.source_app).scalars()}
     first = crc32(f"{rule.app}/{rule.id}".encode()) % len(ACCESS_PORTS)
     for port in chain(ACCESS_PORTS[first:], ACCESS_PORTS[:first]):
-        if port not in taken:
+        if port not in taken and port != MODELS_PORT:
             return port
-    message = f"{rule.source_app} is the source of {len(ACCESS_PORTS)} rules, which is the limit."
+    message = f"{rule.source_app} is the source of {len(taken)} rules, which is the limit."
     raise Conflict(message, where="source_app", hint="Remove one of those rules.")

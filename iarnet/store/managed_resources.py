@@ -6,6 +6,7 @@ from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, Conflict, InvalidInput
 from iarnet.models.managed_resource import ManagedResource, resource_not_found_error
+from iarnet.models.model_binding import is_reserved_for_models
 from iarnet.models.project import ProjectFilter
 from iarnet.models.workload import is_task_app, is_task_image_app
 from iarnet.store.app_names import claim_app_name, filter_by_project
@@ -91,6 +92,8 @@ def _create(connection: Connection, resource: ManagedResource, take_from: Projec
     name, hint = resource.name, "Choose another name."
     if is_task_app(name) or is_task_image_app(name):
         raise InvalidInput(f"The name {name} is reserved for tasks.", where="name", hint=hint)
+    if is_reserved_for_models(name):
+        raise InvalidInput(f"The name {name} is reserved for models.", where="name", hint=hint)
     # First, so that a name of another project gets the same error whatever it names.
     claim_app_name(connection, name, resource.project, resource.created_at, take_from)
     if find_resource(connection, name):

@@ -1,6 +1,6 @@
 """SQL storage of resource bindings."""
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, Table, select
 
 from iarnet.errors import AlreadyExists
 from iarnet.models.firewall import FirewallRule, FirewallRuleSpec
@@ -11,10 +11,11 @@ from iarnet.store.database import Database
 from iarnet.store.firewall import add_rule
 from iarnet.store.managed_resources import read_resource
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
-from iarnet.store.tables import firewall_rules, resource_bindings
+from iarnet.store.tables import firewall_rules, model_bindings, resource_bindings
 from iarnet.store.traffic import increment_traffic_version
 
 _BINDINGS = select(resource_bindings.c.binding)
+_MODEL_BINDINGS = select(model_bindings.c.binding)
 
 
 class SqlResourceBindingRepository:
@@ -49,13 +50,14 @@ class SqlResourceBindingRepository:
             for binding in _list(connection, app, resource):
                 if binding.port:
                     delete_rows(connection, firewall_rules, app=resource, id=_build_rule(binding).id)
-                delete_rows(connection, resource_bindings, app=app, resource=resource)
+                delete_rows(connection, _get_table(binding), app=app, resource=resource)
 
         await self._database.write(work)
 
 
 def _list(connection: Connection, app: str | None, resource: str | None) -> list[ResourceBinding]:
     found: list[ResourceBinding] = [*select_rows(connection, _BINDINGS, app=app, resource=resource).scalars()]
+    found += select_rows(connection, _MODEL_BINDINGS, app=app, resource=resource).scalars()
     return sorted(found, key=lambda binding: (binding.app, binding.resource))
 
 
@@ -63,13 +65,14 @@ def _add(connection: Connection, binding: ResourceBinding, replace: bool) -> Res
     increment_traffic_version(connection)
     app, name = binding.app, binding.resource
     read_app(connection, app)
-    read_resource(connection, name).require_bindable(app)
+    if not binding.model:
+        read_resource(connection, name).require_bindable(app)
     others = [each for each in _list(connection, None, name) if not (replace and each.app == app)]
     if existing := next((each for each in others if each.app == app), None):
         if existing.model_copy(update={"access_port": None}) == binding:
             return existing
         hint = f"To change the binding, first run `iarnet resources unbind -a {app} {name}`."
-        raise AlreadyExists(f"{name} is already bound to {app}.", where=name, hint=hint)
+        raise AlreadyExists(f"{binding.title} is already bound to {app}.", where=name, hint=hint)
     for other in others:
         binding.require_compatible(other)
     if binding.port:
@@ -87,4 +90,8 @@ def _build_rule(binding: ResourceBinding) -> FirewallRule:
 
 def _write(connection: Connection, binding: ResourceBinding) -> None:
     key = {"app": binding.app, "resource": binding.resource}
-    upsert_row(connection, resource_bindings, key, {"binding": binding})
+    upsert_row(connection, _get_table(binding), key, {"binding": binding})
+
+
+def _get_table(binding: ResourceBinding) -> Table:
+    return model_bindings if binding.model else resource_bindings

@@ -651,6 +651,15 @@ resource_bindings = Table(
     Column("binding", JsonDocument(ResourceBinding), nullable=False),
 )
 
+# A model may be another node's, so `resource` refers to no row.
+model_bindings = Table(
+    "model_bindings",
+    metadata,
+    _app_key(),
+    Column("resource", Text, primary_key=True),
+    Column("binding", JsonDocument(ResourceBinding), nullable=False),
+)
+
 environments = Table(
     "environments",
     metadata,

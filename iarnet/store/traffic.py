@@ -9,6 +9,7 @@ from sqlalchemy import Connection, bindparam, delete, select, update
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic, restrict_services, select_traffic
 from iarnet.models.firewall import FirewallRule
+from iarnet.models.model_binding import MODELS_APP
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.planning.rollout_routes import add_rollout_routes
 from iarnet.store import tables
@@ -240,10 +241,11 @@ def _list_app_traffic(connection: Connection, provider_id: str, app: str | None 
         )
         for name in services.keys() | endpoints.keys() | routes.keys()
     }
-    if any(rules.values()):
+    if any(rules.values()) or MODELS_APP in found:
         for state in select_rows(connection, _FIREWALL_STATES, app=app, provider_id=provider_id).scalars():
             # A link ends with its rule, even if the controller has not updated the state yet.
-            links = tuple(link for link in state.links if any(rule.id == link.rule_id for rule in rules[state.app]))
+            current = state.applied if state.app == MODELS_APP else rules[state.app]
+            links = tuple(link for link in state.links if any(rule.id == link.rule_id for rule in current))
             if links and state.app in found and not found[state.app].is_ingress_only:
                 found[state.app] = found[state.app].model_copy(update={"links": links})
     if app not in found:

@@ -13,6 +13,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, Table, bindparam, delete, select
 
 from iarnet.models.host import HostMetrics, HostUsage
+from iarnet.models.model_binding import MODELS_APP
 from iarnet.models.usage import (
     PER_REQUEST_METRICS,
     RETENTION_S,
@@ -148,7 +149,7 @@ def _list_app_series(report: UsageReport) -> list[_Series]:
     parts: dict[tuple[str, str, int, str], list[Usage]] = {}
     for instance in (each for each in report.instances if not is_task_app(each.app)):
         parts.setdefault((instance.app, instance.component, instance.replica, ""), []).append(instance.usage)
-    for traffic in report.traffic:
+    for traffic in (each for each in report.traffic if each.app != MODELS_APP):
         parts.setdefault((traffic.app, traffic.component, _NO_REPLICA, report.source), []).append(traffic.usage)
     columns = ("app", "component", "replica", "gateway")
     return [(dict(zip(columns, key, strict=True)), sum_usage(parts[key])) for key in sorted(parts)]

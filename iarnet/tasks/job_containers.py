@@ -1,9 +1,10 @@
 """The containers of jobs. Unlike those of other tasks, they belong to an application (decision 0214)."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import Any
 
 from iarnet.errors import Cancelled, ChangeInProgress, Conflict, IarnetError, NotFound, ProviderRefused, StaleEpoch
 from iarnet.models.app import App, AppEvent, Revision
@@ -25,7 +26,7 @@ from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.job_runs import JobTarget, build_job_instance, is_app_active, retarget_run
 
-PrepareStart = Callable[[Provider, InstanceSpec], Awaitable[None]]
+PrepareStart = Callable[[Provider, InstanceSpec], Coroutine[Any, Any, None]]
 """Puts an application's firewall rules in place before one of its containers starts."""
 
 _POLL_INTERVAL_S = 0.5

@@ -34,10 +34,12 @@ from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import AttemptStep, Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
+from iarnet.planning.bindings import insert_addresses, map_model_address
 from iarnet.providers.base import ImageAccess, ImageSource, LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import (
     deliver_image,
     get_image_store,
+    require_native_services,
     require_task_files,
 )
 from iarnet.runtime import fault_injection
@@ -46,7 +48,7 @@ from iarnet.scheduling.queue import task_lifecycle as lifecycle
 from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
 from iarnet.scheduling.queue.output_lifecycle import hold_outputs
 from iarnet.scheduling.queue.volume_placement import find_failover_obstacle
-from iarnet.secrets.base import SecretStore
+from iarnet.secrets.base import SecretStore, name_task_key_secret
 from iarnet.store.base import Clock, Store
 from iarnet.store.named_volumes import load_volume_statuses
 from iarnet.tasks.allocation_holder import AllocationHolder
@@ -91,7 +93,8 @@ log = structlog.get_logger()
 class TaskRunner:
     """Runs the attempts that are assigned to this node's providers.
 
-    `images` has the images that the node built. `prepare_start` applies an application's firewall rules for its jobs.
+    `images` has the images that the node built. `prepare_start` applies an application's firewall rules for its jobs,
+    and opens the path of a task to its models.
     Without a `keeper`, no task gets a volume of its own. `copies` prepares the named volumes of attempts.
     """
 
@@ -301,6 +304,11 @@ class TaskRunner:
             raise Cancelled(lifecycle.STOPPED.message)
         if task.job:
             spec = await self._await_unless_stopped(task, self._jobs.prepare(task, provider))
+        if task.spec.models:
+            await self.secrets.ensure(name_task_key_secret(task.project, task.id))
+            is_native = provider.info.capabilities.native_services
+            get_host = require_native_services(provider).get_service_host if is_native else None
+            spec = insert_addresses(spec, map_model_address(get_host))
         if task.claim and task.claim.restart_at:
             await self._await_unless_stopped(
                 task, asyncio.sleep((task.claim.restart_at - self.clock()).total_seconds())
@@ -321,6 +329,8 @@ class TaskRunner:
 
     async def _launch(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
         await self.janitor.wait_for_release(provider.info.id)
+        if task.spec.models and self.prepare_start:
+            await self._await_unless_stopped(task, self.prepare_start(provider, spec))
         now = self.clock()
         task = await self.store.tasks.update(task.id, lambda current: lifecycle.mark_deployed(current, now))
         if lifecycle.find_interruption(task):
@@ -523,6 +533,8 @@ class TaskRunner:
     async def _end(self, task: Task, *, is_retained: bool = False, is_paused: bool = False) -> Task:
         if task.job:  # first, so that a crash cannot lose the event
             await self._jobs.report_outcome(task)
+        if task.spec.models:
+            await self.secrets.delete(name_task_key_secret(task.project, task.id))
         now = self.clock()
         ended = await self.store.tasks.update(
             task.id,

@@ -29,6 +29,7 @@ from iarnet.providers.docker.factory import default_docker_sockets
 from iarnet.tasks.gang_routes import GangMachines
 from iarnet.tasks.service import TaskService
 from iarnet.traffic.firewall.controller import FirewallController
+from iarnet.traffic.firewall.model_paths import ModelPaths
 from workers.adapters.control import NodeControl
 from workers.adapters.host_providers import list_host_candidates
 from workers.adapters.inference import create_inference_services
@@ -62,6 +63,7 @@ class NodeAdapters(LocalAdapters):
     inference: InferenceServices
     watches: WatchActivities
     firewall: FirewallController
+    model_paths: ModelPaths
     select_node: NodeSelector
 
 
@@ -122,6 +124,7 @@ async def open_node_adapters(
     control = NodeControl(local, client, sharing, peer_providers)
     watches = WatchActivities(store, providers, monitors, client, clock, control.standby.require_majority)
     select_node = multi_node_selector(node, store, clock) if settings.shares_store else standalone_node_selector(node)
+    model_paths = ModelPaths(store, providers, local.gateways, clock, local_id=local_id, owner=owner)
     return NodeAdapters(
         **vars(local),
         client=client,
@@ -144,8 +147,9 @@ async def open_node_adapters(
         inference=inference,
         watches=watches,
         firewall=FirewallController(
-            store, providers, local.gateways, local_id, watches.start_change, settings.egress
+            store, providers, local.gateways, local_id, watches.start_change, settings.egress, model_paths
         ),
+        model_paths=model_paths,
         select_node=select_node,
     )
 

@@ -8,6 +8,7 @@ import sys
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import structlog
@@ -19,11 +20,13 @@ from api.middleware.connection_limits import ConnectionLimitMiddleware
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
+from iarnet.models.model_binding import MODELS_PORT, derive_router_address
 from iarnet.runtime.connection_limits import ConnectionLimiter, ConnectionLimits
 from iarnet.runtime.console_link import format_sign_in_link
 from workers.process.api_certificates import TLS_CIPHERS, ConsoleDomain
 from workers.process.exposure import publish_exposure
 from workers.process.grpc_server import read_key_pair
+from workers.process.model_listener import create_listener_controller
 from workers.process.roles import ProcessRole
 
 if TYPE_CHECKING:
@@ -82,6 +85,8 @@ async def run_api_server(settings: Settings, services: ApiContext, role: Process
         listeners = [listener, ui_listener] if ui_listener else [listener]
         await stack.enter_async_context(serve_http(settings, route_by_port, listeners, console=console))
         stack.push_async_callback(ui_proxy.aclose)
+        models = create_listener_controller(services.store, partial(_serve_workloads, settings, services, app))
+        await stack.enter_async_context(services.controllers.run(models))
         local = address._replace(host="localhost") if address.host in _LOCALHOST_ADDRESSES else address
         yield f"{'https' if settings.tls.enabled else 'http'}://{local}"
 
@@ -129,6 +134,22 @@ def _listen_for_temporal(stack: contextlib.AsyncExitStack, settings: Settings, k
             record.write_text(str(port))
             return listener
     raise PortTaken(f"No port is free on {host}.", where=f"temporal.{key}", hint="Set it to a free port.")
+
+
+@asynccontextmanager
+async def _serve_workloads(settings: Settings, services: ApiContext, app: ASGIApp) -> AsyncIterator[None]:
+    """Serve models to the node's gateway, without TLS. Raises `PortTaken`."""
+    from api.model_bindings import WorkloadEndpoint
+
+    plain = settings.model_copy(update={"tls": type(settings.tls)(), "trusted_proxies": ()})
+    address = SocketAddress(derive_router_address(services.owner), MODELS_PORT)
+    try:
+        listener = _bind_socket(address)
+    except PortTaken as error:
+        raise PortTaken(error.message, where=str(address), hint="Free the port. Bound models need it.") from error
+    with listener:
+        async with serve_http(plain, WorkloadEndpoint(app, services), [listener]):
+            yield
 
 
 def _serve_grpc_proxy(

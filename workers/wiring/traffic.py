@@ -11,7 +11,7 @@ def wire_traffic(node: NodeAdapters) -> Wiring:
     certificates = CertificateActivities(
         node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock, node.gateway.local
     )
-    controllers = [node.mesh.controller, node.firewall.controller]
+    controllers = [node.mesh.controller, node.firewall.controller, node.model_paths.controller]
     if node.settings.shares_store and node.settings.gateway.enabled:
         controllers.append(create_refresh_controller(node.gateway))
     return Wiring(

@@ -2,7 +2,7 @@
 
 from datetime import datetime
 
-from iarnet.data.bindings.connections import describe_connection
+from iarnet.data.bindings.connections import build_model_binding, describe_connection
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.errors import Conflict, NotFound
@@ -38,6 +38,9 @@ async def create_databases(
     owner = PreviewOwner(app=app, id=preview.id)
     planned: list[tuple[ManagedResource, PreviewDatabase]] = []
     for original in await _list_missing_bindings(store, environment.parent, owner):
+        if original.model:  # it has no data, so the preview only gets a key of its own
+            await store.resource_bindings.add(build_model_binding(original, app, actor=actor, now=now))
+            continue
         source = await store.resources.get(original.resource)
         _require_template(source, environment)
         is_restored = preview.databases == "backup" and catalog.get_type_of(source).volumes
@@ -75,7 +78,7 @@ async def bind_database(store: Store, catalog: ResourceCatalog, database: Previe
 async def _list_missing_bindings(store: Store, parent: str, owner: PreviewOwner) -> list[ResourceBinding]:
     """Return the parent's bindings, except those for which the preview has its resource, or one that a user bound."""
     originals = {
-        owner.derive_resource_name(each.resource): each
+        each.resource if each.model else owner.derive_resource_name(each.resource): each
         for each in await store.resource_bindings.list_bindings(parent)
         if each.phase == "bound"
     }

@@ -646,7 +646,8 @@ class RevisionResolver:
     async def _ensure_secrets(self, revision: Revision) -> tuple[str, ...]:
         """Generate the missing secrets that the analysis names, and return their names. All others must exist."""
         await copy_inherited_secrets(self._store, self._secrets, revision)
-        bound = (variable.secret for each in revision.bindings for variable in each.binding.env if variable.secret)
+        variables = (v for each in revision.bindings if not each.binding.model for v in each.binding.env)
+        bound = (variable.secret for variable in variables if variable.secret)
         user_provided = {*revision.settings.secrets.values(), *bound}
         referenced = {name for component in revision.components for name in component.secret_names}
         built_with = {each.secret for c in revision.components for each in c.build_secrets if each.secret}

@@ -236,7 +236,9 @@ def _rename(
     update = {
         "source": source.model_copy(update={"credential": credential}),
         "overrides": rename_secrets(configuration.overrides, secrets),
-        "bindings": tuple(b.model_copy(update={"resource": apps[b.resource]}) for b in configuration.bindings),
+        "bindings": tuple(
+            b if b.model else b.model_copy(update={"resource": apps[b.resource]}) for b in configuration.bindings
+        ),
         # A copy must not take over the resources that its original declares.
         "declared": configuration.declared if all(old == new for old, new in apps.items()) else {},
     }

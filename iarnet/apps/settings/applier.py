@@ -84,7 +84,7 @@ class SettingsApplier:
     async def _check_running_state(self, writer: ConfigurationWriter, name: str, entry: Value | None) -> None:
         """Run the checks that need running instances, which a plan does not have."""
         match entry:
-            case BindingOptions():
+            case BindingOptions(model=None):
                 resource = await self.store.resources.get(name)
                 await check_path(self.store, writer.build_binding(entry, resource), resource)
             case FirewallRuleSpec(kind="allow-app"):

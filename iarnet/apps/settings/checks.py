@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from iarnet.apps.autoscaling.replicas import require_scalable
+from iarnet.data.bindings.connections import build_model_binding
 from iarnet.data.bindings.validation import check_binding
 from iarnet.data.configuration.writer import ConfigurationWriter
 from iarnet.data.resource_types.catalog import get_resource_type
@@ -136,6 +137,10 @@ class SettingsChecker:
                 raise Conflict(f"{stored.replaces} would return with outdated data.", hint=hint)
             if stored.replaces:
                 options = options.model_copy(update={"copy_data": False})
+        if options.model:
+            binding = build_model_binding(options, self.app.name, actor=self.writer.actor, now=self.writer.now)
+            await check_binding(store, self.app, self.revision, binding, others)
+            return binding
         if isinstance(declared, ResourceSpec) and not await store.resources.find(name):
             resource = self.writer.build_resource(name, declared)
         else:

@@ -10,6 +10,7 @@ from iarnet.cli.arguments import (
     DetachOption,
     YesOption,
     confirm_action,
+    is_app_name,
     validate_app_name,
     validate_component_name,
 )
@@ -18,16 +19,25 @@ from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import RunOutcome, follow_run
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import NotFound
+
+_BoundArgument = Annotated[str, typer.Argument(metavar="NAME", help="Resource or model name.", show_default=False)]
 
 
 def list_bindings(ctx: typer.Context, app: AppArgument) -> None:
-    """List the resources that are bound to an application."""
+    """List the resources and models that are bound to an application."""
     session = get_session(ctx)
     found = session.client.get("apps", validate_app_name(app), "bindings")
     if session.output.json or not found["bindings"]:
         return session.output.print_result(found, f"No bindings. Add one with `iarnet resources bind -a {app} NAME`.")
     rows = [
-        (b["resource"], colorize_status(b["state"]), ", ".join(b["components"]), _describe_effect(b), b["message"])
+        (
+            b["model"] or b["resource"],
+            colorize_status(b["state"]),
+            ", ".join(b["components"]),
+            _describe_effect(b),
+            b["message"],
+        )
         for b in found["bindings"]
     ]
     return session.output.print_table(("resource", "state", "components", "provides", "details"), rows)
@@ -35,7 +45,7 @@ def list_bindings(ctx: typer.Context, app: AppArgument) -> None:
 
 def bind_resource(
     ctx: typer.Context,
-    name: ResourceArgument,
+    name: _BoundArgument,
     app: AppArgument,
     *,
     components: Annotated[
@@ -57,13 +67,13 @@ def bind_resource(
     read_only: Annotated[bool, typer.Option("--read-only", help="Mount a file resource read-only.")] = False,
     detach: DetachOption = False,
 ) -> None:
-    """Bind a resource to an application.
+    """Bind a resource or a model to an application.
 
     Its components get the network path and the variables. A running application is deployed again.
     """
     session = get_session(ctx)
     body = {
-        "resource": validate_resource_name(name),
+        "resource" if is_app_name(name) else "model": name,
         "components": [validate_component_name(each) for each in components or ()],
         "prefix": prefix,
         "replaces": replace and validate_component_name(replace),
@@ -74,15 +84,16 @@ def bind_resource(
 
     def describe(_: RunOutcome) -> str:
         listed = session.client.get("apps", app, "bindings")["bindings"]
-        details = (f" It provides {_describe_effect(b)}. {b['message']}" for b in listed if b["resource"] == name)
-        return f"Bound {name} to {app}.{next(details, '')}".strip()
+        found = max(listed, key=lambda b: (name in (b["resource"], b["model"]), b["created_at"]), default=None)
+        details = f" It provides {_describe_effect(found)}. {found['message']}" if found else ""
+        return f"Bound {name} to {app}.{details}".strip()
 
     _report(session, session.client.post("apps", validate_app_name(app), "bindings", body=body), describe, detach)
 
 
 def unbind_resource(
     ctx: typer.Context,
-    name: ResourceArgument,
+    name: _BoundArgument,
     app: AppArgument,
     restore_replaced: Annotated[
         bool, typer.Option("--restore-replaced", help="Run a replaced database again, with its old data.")
@@ -93,10 +104,13 @@ def unbind_resource(
 
     No data is deleted. A running application is deployed again.
     """
-    session = get_session(ctx)
-    run = session.client.delete(
-        "apps", validate_app_name(app), "bindings", validate_resource_name(name), restore_replaced=restore_replaced
-    )
+    session, bound = get_session(ctx), name
+    if not is_app_name(name):
+        listed = session.client.get("apps", validate_app_name(app), "bindings")["bindings"]
+        if not (bound := next((each["resource"] for each in listed if each["model"] == name), "")):
+            hint = f"List its bindings with `iarnet resources bindings {app}`."
+            raise NotFound(f"{name} is not bound to {app}.", where=name, hint=hint)
+    run = session.client.delete("apps", validate_app_name(app), "bindings", bound, restore_replaced=restore_replaced)
     _report(session, run, lambda _: f"Unbound {name} from {app}.", detach)
 
 

@@ -319,7 +319,8 @@ class BackupTargetKey(TypedDict):
 
 @final
 class BindingOptions(TypedDict):
-    resource: str
+    resource: NotRequired[str]
+    model: NotRequired[str | None]
     components: NotRequired[list[str]]
     prefix: NotRequired[str]
     replaces: NotRequired[str | None]
@@ -332,6 +333,7 @@ class BindingOptions(TypedDict):
 class BindingStatus(TypedDict):
     app: str
     resource: str
+    model: str | None
     state: Literal['active', 'pending', 'failed', 'copying', 'unbinding']
     message: NotRequired[str]
     components: list[str]
@@ -5481,7 +5483,8 @@ class ResourceAllocation(TypedDict):
 
 @final
 class ResourceBinding(TypedDict):
-    resource: str
+    resource: NotRequired[str]
+    model: NotRequired[str | None]
     components: NotRequired[list[str]]
     prefix: NotRequired[str]
     replaces: NotRequired[str | None]
@@ -5839,6 +5842,7 @@ class TaskSpec(TypedDict):
     entrypoint: NotRequired[list[str] | None]
     env: NotRequired[dict[str, str]]
     secrets: NotRequired[dict[str, str]]
+    models: NotRequired[list[str]]
     working_dir: NotRequired[str | None]
     user: NotRequired[str | None]
     shm_bytes: NotRequired[int]

@@ -29,7 +29,10 @@ async def list_missing_backups(store: Store, catalog: ResourceCatalog, app: str)
     environment = await store.environments.find(app)
     own = [] if environment and environment.preview else [app]
     found = []
-    for name in (*own, *(each.resource for each in await store.resource_bindings.list_bindings(app))):
+    for name in (
+        *own,
+        *(each.resource for each in await store.resource_bindings.list_bindings(app) if not each.model),
+    ):
         resource = await store.resources.find(name)
         if resource and (resource.kind != "template" or resource.preview or resource.type not in catalog.types):
             continue

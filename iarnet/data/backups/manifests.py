@@ -69,7 +69,7 @@ class ManifestWriter:
             backup=backup,
             configuration=configuration,
             revision=revision,
-            resources={b.resource: await self._describe_resource(b.resource, backup) for b in configuration.bindings},
+            resources={name: await self._describe_resource(name, backup) for name in configuration.bound_resources},
             secrets=await self._collect_secrets(app, configuration, revision),
             credential_scope=await self.secrets.get_scope(credential) if credential else None,
         )

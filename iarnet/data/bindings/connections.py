@@ -1,6 +1,8 @@
 """The variables, the port and the volume that a resource offers to a bound component."""
 
 from contextlib import suppress
+from datetime import datetime
+from hashlib import sha256
 from ipaddress import ip_address
 from urllib.parse import unquote, urlsplit
 
@@ -10,7 +12,8 @@ from iarnet.errors import InvalidInput
 from iarnet.models.component import EnvVar, SharedMount
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.managed_resource import ManagedResource
-from iarnet.models.resource_binding import BindingOptions, format_address_placeholder
+from iarnet.models.model_binding import build_model_variables
+from iarnet.models.resource_binding import BindingOptions, ResourceBinding, format_address_placeholder
 from iarnet.models.resource_type import PASSWORD_SECRET, RESOURCE_COMPONENT
 from iarnet.models.resource_url import ResourceUrl, parse_resource_url
 from iarnet.providers.container_inputs import normalize_path
@@ -40,7 +43,7 @@ def describe_connection(
     Raises:
         InvalidInput: The resource cannot be bound, or an option does not apply to it.
     """
-    if resource.is_attached_server:
+    if resource.model or resource.is_attached_server:
         message = f"{resource.name} is a model server, whose key no application gets."
         raise InvalidInput(message, where="resource", hint="Bind one of its models instead. See `iarnet models ls`.")
     if resource.kind == "template":
@@ -54,6 +57,14 @@ def describe_connection(
         where = "path" if options.path else "read_only"
         raise InvalidInput(f"{resource.name} is not mounted.", where=where, hint=f"Leave out {where}.")
     return fields
+
+
+def build_model_binding(options: BindingOptions, app: str, *, actor: str, now: datetime) -> ResourceBinding:
+    """Return the binding of `options.model`. A deployment generates its key, which no other binding has had."""
+    id = sha256(f"{options.resource} {now.timestamp()}".encode()).hexdigest()[:16]
+    env = build_model_variables(options.title, f"app.{app}", f"{app_secret_prefix(app)}/.models/{id}")
+    fields = options.model_dump(include={*BindingOptions.model_fields})
+    return ResourceBinding(**fields, app=app, env=env, created_at=now, created_by=actor)
 
 
 def name_password_secret(resource: str) -> str:

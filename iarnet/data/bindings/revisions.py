@@ -72,7 +72,7 @@ def describe_unmatched_bindings(revision: Revision) -> Iterator[str]:
     """Yield a warning for each component that a binding names and the revision lacks."""
     for binding in (each.binding for each in revision.bindings):
         for name in (name for name in binding.components if revision.get_component(name) is None):
-            yield f"{WARNING_PREFIX}{binding.resource} is bound to the component {name}, which does not exist"
+            yield f"{WARNING_PREFIX}{binding.title} is bound to the component {name}, which does not exist"
 
 
 def require_complete_deployment(new: Revision, old: Revision) -> None:

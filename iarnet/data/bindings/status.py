@@ -25,6 +25,9 @@ class BindingStatus(Value):
 
     app: AppName
     resource: AppName = Field(examples=["main"])
+    model: str | None = Field(
+        description="The bound model. `resource` is then only the binding's name.", examples=[None]
+    )
     state: BindingState
     message: str = Field(default="", description="Why it is not active.")
     components: tuple[ComponentName, ...] = Field(description="Those that have it, or else those that were named.")
@@ -43,7 +46,9 @@ async def describe_binding(store: Store, binding: ResourceBinding) -> BindingSta
     applied = next((each for each in (revision.bindings if revision else ()) if each.binding == binding), None)
     state, message = await _evaluate(store, app, binding, is_applied=applied is not None)
     return BindingStatus(
-        **binding.model_dump(include={"app", "resource", "replaces", "read_only", "created_at", "created_by"}),
+        **binding.model_dump(
+            include={"app", "resource", "model", "replaces", "read_only", "created_at", "created_by"}
+        ),
         state=state,
         message=message,
         components=applied.components if applied else binding.components,

@@ -7,7 +7,7 @@ from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.dependency_edges import env_points_to_host
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis.service.cache import find_analysis
-from iarnet.data.bindings.connections import describe_connection
+from iarnet.data.bindings.connections import build_model_binding, describe_connection
 from iarnet.data.bindings.replacement import require_compatible
 from iarnet.data.bindings.revisions import apply_bindings, select_components
 from iarnet.data.bindings.status import is_running
@@ -42,20 +42,24 @@ async def build_binding(
         InvalidComponent: A component does not exist, or cannot mount the resource.
         Conflict: The binding is not possible in the current state, or would hide data.
     """
-    app, resource = await store.apps.get(request.app), await store.resources.get(request.resource)
-    if resource.project != app.project:
+    app = await store.apps.get(request.app)
+    resource = None if request.model else await store.resources.get(request.resource)
+    if resource and resource.project != app.project:
         raise resource_not_found_error(resource.name)
     if await store.resources.find(app.name):
         raise InvalidInput(f"{app.name} is a resource.", where="app", hint="Bind resources to applications.")
-    binding = ResourceBinding.model_validate(
-        request.model_dump(include={"app", *BindingOptions.model_fields})
-        | describe_connection(catalog, resource, request)
-        | {"phase": "copying" if request.copy_data else "bound", "created_at": now, "created_by": actor}
-    )
-    await check_path(store, binding, resource)
+    if resource:
+        binding = ResourceBinding.model_validate(
+            request.model_dump(include={"app", *BindingOptions.model_fields})
+            | describe_connection(catalog, resource, request)
+            | {"phase": "copying" if request.copy_data else "bound", "created_at": now, "created_by": actor}
+        )
+        await check_path(store, binding, resource)
+    else:
+        binding = build_model_binding(request, app.name, actor=actor, now=now)
     revision = await _load_revision(store, app)
     await check_binding(store, app, revision, binding, await store.resource_bindings.list_bindings(app.name))
-    if binding.copy_data and (database := revision.get_component(binding.replaces or "")):
+    if resource and binding.copy_data and (database := revision.get_component(binding.replaces or "")):
         await _check_copy(store, catalog, resource, database, binding)
     return binding
 
@@ -122,15 +126,15 @@ def _check_other_bindings(
 ) -> None:
     name, app = binding.resource, binding.app
     for other in of_app:
-        hint = f"To change that binding, first run `iarnet resources unbind -a {app} {other.resource}`."
+        hint = f"To change that binding, first run `iarnet resources unbind -a {app} {other.title}`."
         if other.resource == name:
-            raise AlreadyExists(f"{name} is already bound to {app}.", where=name, hint=hint)
+            raise AlreadyExists(f"{binding.title} is already bound to {app}.", where=binding.title, hint=hint)
         if binding.replaces and other.replaces == binding.replaces:
             raise Conflict(f"{other.resource} already replaces {other.replaces}.", where="replaces", hint=hint)
         is_apart = binding.components and other.components and {*binding.components}.isdisjoint(other.components)
         shared = {each.name for each in binding.list_variables()} & {each.name for each in other.list_variables()}
         if shared and not is_apart:
-            raise _build_variable_error(f"{other.resource} already sets {min(shared)} in {app}.")
+            raise _build_variable_error(f"{other.title} already sets {min(shared)} in {app}.")
     for other in of_resource:
         binding.require_compatible(other)
 
@@ -213,7 +217,7 @@ async def _check_copy(
 def _check_variables(revision: Revision, binding: ResourceBinding) -> None:
     """Refuse a binding that would reach nobody, have no effect, or take an application away from its database."""
     if not (clients := select_components(revision, binding)):
-        message = f"No component of {revision.app} would get {binding.resource}."
+        message = f"No component of {revision.app} would get {binding.title}."
         raise InvalidInput(message, where="components", hint="Name one with --component.")
     if binding.replaces:
         return
@@ -226,9 +230,8 @@ def _check_variables(revision: Revision, binding: ResourceBinding) -> None:
                 raise _build_variable_error(f"You have set {name} for {client.name}, which takes precedence.")
             for other in (c.name for c in revision.components if env_points_to_host(name, variable.value, c.name)):
                 message = f"{name} of {client.name} leads to the component {other}."
-                raise _build_variable_error(
-                    message, f" To use {binding.resource} in its place, pass --replace {other}."
-                )
+                advice = f" To use {binding.resource} in its place, pass --replace {other}."
+                raise _build_variable_error(message, "" if binding.model else advice)
 
 
 def _build_variable_error(message: str, advice: str = "") -> Conflict:

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import cast
 
 from iarnet.analysis.component_names import make_unique_name
-from iarnet.data.bindings.connections import describe_connection
+from iarnet.data.bindings.connections import build_model_binding, describe_connection
 from iarnet.data.configuration.reader import read_configuration
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource, create_resource
@@ -47,7 +47,8 @@ def list_required_actions(configuration: AppConfiguration) -> set[Action]:
 def list_entry_actions(key: str, entry: Value | None) -> tuple[Action, ...]:
     """Return the permissions that setting an entry, or with None removing it, needs through the API."""
     databases = DATABASE_ACTIONS[entry.databases] if isinstance(entry, PreviewPolicy) else ()
-    return (*SECTION_ACTIONS[cast(Section, key.partition(".")[0])], *databases)
+    models: tuple[Action, ...] = ("model.call",) if isinstance(entry, BindingOptions) and entry.model else ()
+    return (*SECTION_ACTIONS[cast(Section, key.partition(".")[0])], *databases, *models)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -121,6 +122,9 @@ class ConfigurationWriter:
                 found = await store.resources.find(name)
                 if not found or (found.project, found.kind, found.type) != (self.project, "template", entry.type):
                     await create_resource(store, self.build_resource(name, entry))
+            case BindingOptions(model=str()):
+                binding = build_model_binding(entry, app, actor=self.actor, now=self.now)
+                await store.resource_bindings.add(binding, replace=True)
             case BindingOptions():
                 await store.resource_bindings.add(
                     self.build_binding(entry, await store.resources.get(name)), replace=True

@@ -386,9 +386,13 @@ class AdoptionService:
                 where=mount.resource,
                 hint="Restore that node, or restore a backup here.",
             )
-        if {each.resource for each in state.configuration.bindings} != {
-            b.resource.name for b in state.bound_resources
-        }:
+        for model in filter(None, (each.model for each in state.configuration.bindings)):
+            raise Conflict(
+                f"{app} calls the model {model} through the node that deployed it.",
+                where=model,
+                hint="Restore that node, or restore a backup here.",
+            )
+        if {*state.configuration.bound_resources} != {b.resource.name for b in state.bound_resources}:
             message = f"The recorded state of {app} does not describe its bound resources."
             raise InvalidInput(message, where=app, hint="Check the node that sent the record.")
         uses_secrets = {name for name, component in components.items() if component.secret_names}

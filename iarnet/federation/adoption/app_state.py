@@ -93,7 +93,7 @@ async def read_app_state(
     edit = await store.revisions.get_edit_head(app.name)
     states = await store.providers.list_states()
     configuration, resource = await read_configuration(store, app.name), await store.resources.find(app.name)
-    bound = [await _record_resource(store, each.resource, member) for each in configuration.bindings]
+    bound = [await _record_resource(store, name, member) for name in configuration.bound_resources]
     passwords = (name for each in bound for name in list_password_secrets(each.resource))
     targets = {each.name: each for each in await store.backup_policies.list_targets(frozenset({app.project}))}
     schedule, link = configuration.backup_schedule, await store.environments.find(app.name)

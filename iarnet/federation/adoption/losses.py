@@ -85,6 +85,8 @@ def _list_other_losses(state: AppState) -> Iterator[str]:
         yield f"{app} is no longer an environment of {state.environment_of}, and inherits no further variables."
     for pool in sorted({c.placement.pool for c in state.revision.components if c.placement and c.placement.pool}):
         yield f"The pool {pool} is not carried over. Create one with that name on the adopter."
+    for model in filter(None, (each.model for each in configuration.bindings)):
+        yield f"{app} cannot be adopted while it is bound to the model {model}."
     if state.bound_apps:
         yield f"A binding of {app} works only once its application is adopted too: {', '.join(state.bound_apps)}."
     for each in state.bound_resources:

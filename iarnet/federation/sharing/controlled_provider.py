@@ -73,13 +73,15 @@ class ControlledProvider:
         self._require_app(spec.app)
         return await self._provider.deploy(spec)
 
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
         """Return an application's network."""
-        return await self._provider.ensure_network(self._require_app(app), address_count, network_size)
+        return await self._provider.ensure_network(self._require_app(app), address_count, network_size, project)
 
-    async def find_network(self, app: str) -> AppNetwork | None:
+    async def find_network(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return an application's network, if it exists."""
-        return await require_network_lookup(self._provider).find_network(self._require_app(app))
+        return await require_network_lookup(self._provider).find_network(self._require_app(app), project)
 
     async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
         """Replace the filter of an application's network."""

@@ -286,7 +286,7 @@ class MemberScope:
                 return existing  # a task runs once, and its resources may have been freed
             if existing is None:
                 self._require_price(spec.resources, spec.max_price, spec.component)
-                await self._require_network_slot(spec)
+                await self.require_network_slot(spec.app, spec.network_project)
             # Only this ledger grants devices and headroom, whatever the borrower names.
             entry = await accounting.reserve(lease, spec, exists=existing is not None)
             grants = {"devices": entry.devices, "memory_headroom_bytes": entry.memory_headroom_bytes}
@@ -316,12 +316,12 @@ class MemberScope:
             await self.leases.activate(lease.id, spec.epoch, {spec.name: supervised} if supervised else {})
             return instance
 
-    async def _require_network_slot(self, spec: InstanceSpec) -> None:
+    async def require_network_slot(self, app: str, project: str) -> None:
         """Limit the task networks of a borrower, which names its projects freely, to spare the address pool."""
-        if spec.network_project == DEFAULT_PROJECT:
+        if project == DEFAULT_PROJECT:
             return
-        projects = {each.project for each in await self.partition.list_objects(spec.app, "network")}
-        if spec.project not in projects and len(projects) >= MAX_PEER_TASK_NETWORKS:
+        projects = {each.project for each in await self.partition.list_objects(app, "network")}
+        if project not in projects and len(projects) >= MAX_PEER_TASK_NETWORKS:
             raise InsufficientCapacity(
                 f"Node {self.leases.policy.node} allows each peer {MAX_PEER_TASK_NETWORKS} task networks.",
                 where=self.scope.provider_id,
@@ -390,17 +390,23 @@ class ScopedProvider:
         """Deploy an instance that needs no secrets."""
         return await self._scope.deploy(spec, {})
 
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
         """Open the application's lease, and return its network."""
         if not (0 <= address_count <= MAX_NETWORK_SIZE and 0 <= network_size <= MAX_NETWORK_SIZE):
             request = f"a network with more than {MAX_NETWORK_SIZE} instances or services"
             self._scope.refuse(Refusal("network_size", request))
+        if project != DEFAULT_PROJECT and not is_task_app(app):
+            self._scope.refuse(Refusal("project", "several networks for one application"))
         async with self._scope.hold_lease(app):
-            return await require_app_networks(self._provider).ensure_network(app, max(address_count, 1), network_size)
+            await self._scope.require_network_slot(app, project)
+            networks = require_app_networks(self._provider)
+            return await networks.ensure_network(app, max(address_count, 1), network_size, project)
 
-    async def find_network(self, app: str) -> AppNetwork | None:
+    async def find_network(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return one of the scope's networks, if it exists."""
-        return await require_network_lookup(self._provider).find_network(_require_app_name(app))
+        return await require_network_lookup(self._provider).find_network(_require_app_name(app), project)
 
     async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
         """Replace the filter of one of the scope's networks. A filter only drops packets, so any policy is safe."""

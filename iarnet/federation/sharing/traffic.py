@@ -396,7 +396,7 @@ async def _locate_links(scope: MemberScope, links: tuple[AppLink, ...]) -> tuple
     """
     located = []
     for link in (link for link in links if not scope.find_control_refusal(link.source)):
-        if network := await require_network_lookup(scope.partition.provider).find_network(link.source):
+        if network := await require_network_lookup(scope.partition.provider).find_network(link.source, link.project):
             location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
             located.append(link.model_copy(update=location))
     return tuple(located)

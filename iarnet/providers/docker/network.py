@@ -121,9 +121,9 @@ class DockerNetworks:
             await self._routes.ensure(app, network.services, network.bridge)
         return AppNetwork(subnet=network.subnet, addresses=addresses, bridge=network.bridge)
 
-    async def find(self, app: str) -> AppNetwork | None:
+    async def find(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return the application's network with its first service address, or None if it does not exist."""
-        found = await self._inspect(self._names.network(app))
+        found = await self._inspect(self._names.network(app, project))
         return AppNetwork(subnet=found.subnet, addresses=(found.address,), bridge=found.bridge) if found else None
 
     async def list_instance_addresses(self, app: str) -> list[str]:

@@ -267,9 +267,9 @@ class DockerProvider:
             fault_injection.crash_if_fault_armed("network.created")
             return network
 
-    async def find_network(self, app: str) -> AppNetwork | None:
+    async def find_network(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return the application's bridge network, if it exists."""
-        return await self._networks.find(app)
+        return await self._networks.find(app, project)
 
     async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
         """Replace the packet filter on the application's bridge."""

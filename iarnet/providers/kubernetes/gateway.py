@@ -27,6 +27,7 @@ from iarnet.models.gateway_pod import (
     select_proxied_components,
 )
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.model_binding import MODELS_APP
 from iarnet.models.traffic import (
     PENDING_ADDRESS,
     CircuitBreakerStatus,
@@ -317,7 +318,9 @@ class KubernetesGateway:
         self, app: str, services: Sequence[Service], objects: TrafficObjects
     ) -> dict[str, GatewayRefused]:
         builder, specs = self._create_builder(app), await self._list_specs(app)
-        rules = await self._store.firewall.list_rules(app)
+        states = await self._store.firewall.list_states(MODELS_APP, self._provider_id)
+        model_rules = [rule for state in states for rule in state.applied]
+        rules = model_rules if app == MODELS_APP else await self._store.firewall.list_rules(app)
         services = restrict_services(services, rules)
         staying = [spec for spec in specs if spec.name not in self._leaving.get(app, ())]
         backends = await self.select_backends(app) if self.select_backends else {}
@@ -337,6 +340,7 @@ class KubernetesGateway:
             await ensure_namespace(self._cluster, app)
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
             grants = await self._store.firewall.list_rules(source_app=app)
+            grants += (rule for rule in model_rules if rule.source_app == app)
             manifests += builder.build_firewall_policies(
                 rules, grants, await self._map_gateway_ports(*rules, *grants), await self._build_default_egress(app)
             )

@@ -230,7 +230,9 @@ class MemoryProvider:
         await self._step("start", spec.name)
         return self._start(entry)
 
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
         """Return the configured network, with further addresses derived from its first one."""
         await self._step("ensure_network", app)
         if self._network is None:

@@ -19,6 +19,7 @@ from iarnet.models.image import IMAGE_NAME_PATTERN
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.preemption import Priority
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
@@ -197,11 +198,12 @@ class ProbeArguments(InstanceArguments):
 
 
 class NetworkArguments(Value):
-    """The arguments of `AppNetworks.ensure_network`."""
+    """The arguments of `AppNetworks.ensure_network` and `NetworkLookup.find_network`."""
 
     app: AppName
     address_count: int = Field(default=1, ge=0, le=65536)
     network_size: int = Field(default=0, ge=0, le=65536)
+    project: ProjectName = DEFAULT_PROJECT
 
 
 class AppArguments(Value):
@@ -403,14 +405,16 @@ ENSURE_NETWORK = Call(
     "provider.ensure_network",
     NetworkArguments,
     AppNetwork,
-    lambda s, a: capabilities.require_app_networks(s.provider).ensure_network(a.app, a.address_count, a.network_size),
+    lambda s, a: capabilities.require_app_networks(s.provider).ensure_network(
+        a.app, a.address_count, a.network_size, a.project
+    ),
     120.0,
 )
 FIND_NETWORK = Call(
     "provider.find_network",
-    AppArguments,
+    NetworkArguments,
     AppNetwork | None,
-    lambda s, a: capabilities.require_network_lookup(s.provider).find_network(a.app),
+    lambda s, a: capabilities.require_network_lookup(s.provider).find_network(a.app, a.project),
 )
 RESTRICT_EGRESS = Call(
     "provider.restrict_egress",

@@ -121,17 +121,21 @@ class PeerProvider:
             error.observed = error.observed if error.component == spec.component else {}
             raise
 
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
         """Return the application's network on the peer."""
-        arguments = methods.NetworkArguments(app=app, address_count=address_count, network_size=network_size)
+        arguments = methods.NetworkArguments(
+            app=app, address_count=address_count, network_size=network_size, project=project
+        )
         network = await self._call(methods.ENSURE_NETWORK, arguments)
         if len(network.addresses) < address_count:
             raise invalid_reply_error(self.info.id, "the network has too few addresses")
         return network
 
-    async def find_network(self, app: str) -> AppNetwork | None:
+    async def find_network(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return the application's network on the peer, if it exists."""
-        network = await self._call(methods.FIND_NETWORK, methods.AppArguments(app=app))
+        network = await self._call(methods.FIND_NETWORK, methods.NetworkArguments(app=app, project=project))
         if network and not network.addresses:
             raise invalid_reply_error(self.info.id, "the network has no address")
         return network

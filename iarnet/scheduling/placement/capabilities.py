@@ -23,6 +23,11 @@ _CHECKS: dict[Capability, _Check] = {
     "disk_limit": _Check(lambda p: p.capabilities.disk_limit != "none", "cannot enforce it"),
     "task_files": _Check(lambda p: p.capabilities.task_files, "cannot transfer them"),
     "allow-app": _Check(lambda p: "allow-app" in p.capabilities.firewall, "cannot connect applications"),
+    "models": _Check(
+        lambda p: "allow-app" in p.capabilities.firewall and p.capabilities.tunnels and not p.adopted_origin_id,
+        "has no gateway that leads to this node",
+        "set `builds.registry` or `gateway.image`",
+    ),
     "deny-egress": _Check(lambda p: p.capabilities.filters_egress, "cannot enforce it", "set `network_policies`"),
     "restrict-sources": _Check(
         lambda p: "restrict-sources" in p.capabilities.firewall,

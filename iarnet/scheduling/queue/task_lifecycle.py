@@ -8,6 +8,7 @@ from iarnet.models.component import TASK_CAPABILITIES, EnvVar, SharedMount, Volu
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
+from iarnet.models.model_binding import KEY_VARIABLE, build_model_variables
 from iarnet.models.names import NAMED_VOLUME_KEY
 from iarnet.models.own_volume import (
     CHECKPOINT_DIR,
@@ -32,7 +33,7 @@ from iarnet.models.task import (
 from iarnet.models.task_volumes import HostMount
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, name_task_image_app
 from iarnet.scheduling.queue.gang_members import build_gang_network, build_gang_variables
-from iarnet.secrets.base import qualify_secret_name
+from iarnet.secrets.base import name_task_key_secret, qualify_secret_name
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
 
@@ -266,7 +267,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         command=spec.command or None,
         env=(
             *(EnvVar(name=name, value=value) for name, value in env.items() if name not in spec.secrets),
-            *(EnvVar(name=name, secret=secret) for name, secret in list_task_secrets(task).items()),
+            *(EnvVar(name=name, secret=secret) for name, secret in _qualify_secrets(task).items()),
+            *(each for each in _list_model_variables(task) if each.name not in {*env, *spec.secrets}),
         ),
         resources=spec.resources.to_resources(),
         mounts=_list_volume_mounts(task),
@@ -295,7 +297,17 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
 
 def list_task_secrets(task: Task) -> dict[str, str]:
     """Return the stored name of each of a task's secrets, by variable."""
+    key = {KEY_VARIABLE: name_task_key_secret(task.project, task.id)} if task.spec.models else {}
+    return _qualify_secrets(task) | key
+
+
+def _qualify_secrets(task: Task) -> dict[str, str]:
     return {variable: qualify_secret_name(task.project, name) for variable, name in task.spec.secrets.items()}
+
+
+def _list_model_variables(task: Task) -> tuple[EnvVar, ...]:
+    secret = name_task_key_secret(task.project, task.id)
+    return build_model_variables(task.spec.models[0], f"task.{task.id}", secret) if task.spec.models else ()
 
 
 def _build_checkpoint_variable(task: Task) -> dict[str, str]:

@@ -9,7 +9,7 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.container import ContainerOptions
 from iarnet.models.lease import Lease
-from iarnet.models.placement import PlacementDemand, ProviderRejection, Requirement
+from iarnet.models.placement import MODEL_ACCESS, PlacementDemand, ProviderRejection, Requirement
 from iarnet.models.pod_limits import find_option_refusal, find_user_refusal
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderState
@@ -92,6 +92,7 @@ def build_task_demand(
         Requirement("port_forwarding", "has ports"): claim and claim.options.ports,
         Requirement("disk_limit", "has a disk limit"): spec.resources.storage_bytes,
         Requirement("task_files", "has input or output files"): spec.uses_files,
+        MODEL_ACCESS: spec.models,
     }
     options = {"bandwidth_bps": spec.resources.bandwidth_bps, "pids": spec.pids_limit, **dict(spec.options)}
     refusal = find_user_refusal(spec.user) or find_option_refusal(ContainerOptions(**dict(spec.options)))
@@ -105,7 +106,7 @@ def build_task_demand(
         container_options=tuple(name for name, is_set in options.items() if is_set),
         requirements=tuple(requirement for requirement, is_used in uses.items() if is_used),
         mounts=tuple((mount, volumes.get(mount.name or "")) for mount in spec.volumes),
-        needs_secrets=bool(spec.secrets),
+        needs_secrets=bool(spec.secrets or spec.models),
         constraints=constraints,
         pod_refusal=refusal.describe() if refusal else "",
     )

@@ -26,8 +26,10 @@ from iarnet.models.firewall import (
     select_rules,
 )
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.model_binding import MODELS_APP, is_model_key
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.workload import is_task_app
 from iarnet.planning.firewall import build_obstacle_error, find_rule_obstacle
 from iarnet.providers.base import Provider, Providers
 from iarnet.providers.capabilities import (
@@ -43,6 +45,7 @@ from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Store
 from iarnet.traffic.firewall.client_providers import ClientProviders, StartChange
 from iarnet.traffic.firewall.layout import AppLayout, load_layout
+from iarnet.traffic.firewall.model_paths import ModelPaths
 from iarnet.traffic.gateway.base import Gateways
 from iarnet.traffic.gateway.noop import NoopGateway
 
@@ -98,6 +101,7 @@ class FirewallController:
     Gateways derive source restrictions from the store by themselves, so those hold even before the controller has
     confirmed them. `start_change` starts the changes that serve an application on the providers of its sources.
     A preview has an egress filter even without a rule (decision 0269), with the exceptions in `egress`.
+    The states of `MODELS_APP` belong to `model_paths`.
     """
 
     def __init__(
@@ -108,7 +112,9 @@ class FirewallController:
         local_id: str = LOCAL_PROVIDER_ID,
         start_change: StartChange | None = None,
         egress: EgressSettings = DEFAULT_EGRESS,
+        model_paths: ModelPaths | None = None,
     ) -> None:
+        self._model_paths = model_paths
         self._preview_networks = tuple(map(IPv4Network, egress.preview_networks))
         self._bound_servers = BoundServers(store)
         self._store = store
@@ -125,13 +131,17 @@ class FirewallController:
         """Put an application's rules in place before one of its recorded instances starts.
 
         Raises:
-            IarnetError: A rule that denies something would not hold, or a bound resource cannot be used now.
+            IarnetError: A rule that denies something would not hold, or a bound resource or model cannot be used now.
         """
         firewall, provider_id = self._store.firewall, provider.info.id
         denying = [rule for rule in await firewall.list_rules(spec.app) if rule.kind != "allow-app"]
         for rule in denying:
             if obstacle := find_rule_obstacle(rule, provider.info, [spec]):
                 raise build_obstacle_error(rule, provider_id, obstacle)
+        if self._model_paths and any(map(is_model_key, spec.env)):
+            await self._model_paths.open(provider, spec)
+        if is_task_app(spec.app):
+            return
         grants = await firewall.list_rules(source_app=spec.app)
         bindings = await self._store.resource_bindings.list_bindings(app=spec.app)
         for target in {rule.app for rule in grants} | {binding.resource for binding in bindings}:
@@ -206,7 +216,7 @@ class FirewallController:
         firewall = self._store.firewall
         rules, targets = await firewall.list_rules(), self._targets[provider_id]
         apps = {rule.app for rule in rules}
-        apps |= {state.app for state in await firewall.list_states(provider_id=provider_id)}
+        apps |= {state.app for state in await firewall.list_states(provider_id=provider_id)} - {MODELS_APP}
         if not (apps or targets):
             return True
         states = await self._store.providers.list_states()
@@ -353,7 +363,7 @@ class FirewallController:
             for port in endpoint.undeclared_ports
         }
         linked = set()
-        for target in {rule.app for rule in await self._store.firewall.list_rules(source_app=app)}:
+        for target in {MODELS_APP, *(rule.app for rule in await self._store.firewall.list_rules(source_app=app))}:
             other = await self._store.traffic.get_app_traffic(target, provider_id)
             linked |= {
                 (link.address, link.access_port, service.transport)

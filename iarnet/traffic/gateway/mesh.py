@@ -10,6 +10,7 @@ import structlog
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFound
 from iarnet.models.app_traffic import AppMesh, imported_name
+from iarnet.models.model_binding import MODELS_APP
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Endpoint
@@ -200,6 +201,8 @@ class GatewayMesh:
         has_peer = any(states[id].info.node_id and not states[id].info.adopted_origin_id for id in found)
         if self._serves_domains and (has_peer or has_cluster) and await self._store.domains.list(app):
             found.add(self._local_id)
+        if app == MODELS_APP:  # the node serves it even without an engine
+            found |= serving & {self._local_id}
         return found if len(found) > 1 else set()
 
     async def _update(

@@ -22,6 +22,7 @@ from iarnet.errors import (
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.base import Value
 from iarnet.models.domains import Domain, DomainSpec
+from iarnet.models.model_binding import MODELS_APP, MODELS_EPOCH
 from iarnet.models.peer_traffic import (
     CONFIGURE_GATEWAY,
     DESCRIBE_GATEWAY,
@@ -173,7 +174,7 @@ class PeerGateway(StoredGateway):
 
     async def _deliver(self, app: str, config: AppTrafficConfig, before: AppTrafficConfig, within_s: float) -> None:
         try:
-            epoch = (await self._apps.get(app)).epoch
+            epoch = MODELS_EPOCH if app == MODELS_APP else (await self._apps.get(app)).epoch
         except NotFound:
             return  # the owner removes the configuration together with the app's network
         traffic = AppTraffic(**{name: getattr(config, name) for name in AppTraffic.model_fields})

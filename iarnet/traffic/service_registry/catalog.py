@@ -198,7 +198,7 @@ def _describe_component(app: AppDetails, component: Component, around: _Surround
     needed |= {
         f"{each.resource}.{RESOURCE_SUFFIX}"
         for each in around.bindings
-        if each.app == name and _is_client(component, each)
+        if each.app == name and not each.model and _is_client(component, each)
     }
     port = next((each.port for each in component.ports if each.protocol in ("http", "websocket")), None)
     target = _locate_component(app, instances, (component.name, port), around) if port and instances else None

@@ -16,6 +16,8 @@ import pytest
 
 from tests.support.data.backups import require_restic
 from tests.support.data.guestbook import CREATE_TABLES, create_guestbook
+from tests.support.inference.fake_engine import run_fake_engine
+from tests.support.inference.workloads import ASK, attach_engine, is_router_open
 from tests.support.monitoring.otlp_receiver import Collector, read_attributes, run_collector
 from tests.support.node.cluster import ClusterNode, start_nodes
 from tests.support.node.harness import HTTP, PROGRAMS, until
@@ -139,6 +141,7 @@ def setup(
         settings = {"IARNET_TELEMETRY__ENDPOINT": collector.url, "IARNET_TELEMETRY__REQUEST_SAMPLE_RATE": "0.01"}
         node.extra |= settings | (configure_devices(device) if column == "docker" else {})
         start_nodes(node)
+        node.ok("providers", "ls")  # starts the CLI's fork server outside the host, which it must outlive
         match column:
             case "docker":
                 place = testbed.local
@@ -367,6 +370,26 @@ def test_managed_database(setup: Setup, guestbook: App) -> None:
     HTTP.get(guestbook.url.join("/cgi-bin/sign?7")).raise_for_status()
     setup.node.ok("apps", "restart", "entries")
     until(lambda: guestbook.get("/cgi-bin/entries") == {"7"}, "the entry outlasts a restart")
+
+
+@Feature(
+    "Bound models",
+    "how-to/serve-models.md#bind-an-application-or-a-task",
+    notes={"kubernetes": "The cluster needs a gateway pod."},
+)
+def test_bound_model(setup: Setup) -> None:
+    node, app = setup.node, setup.deploy("matrix-chat", web=setup.describe_server())
+    with run_fake_engine(["org/Tiny"], label="hello") as engine:
+        attach_engine(node, engine, "matrix-engine", "org/Tiny")
+        app.run("resources bind", "org/Tiny")
+        assert "hello 1 2 3" in app.run("exec", "web", "--", "sh", "-c", ASK)
+        node.ok("admin", "projects", "create", "matrix-lab")
+        run = ("--project=matrix-lab", "run", f"--provider={setup.place.id}", "--cpu=0.1", "--model=org/Tiny")
+        output = node.ok(*run, IMAGE, "sh", "-c", f"{ASK} && {MOUNTS}", timeout_s=WITHIN_S).out
+        assert ("hello 1 2 3" in output, setup.place.mount in output) == (True, True), output
+        app.run("resources unbind", "org/Tiny")
+        until(lambda: not is_router_open(node), "the paths are closed", WITHIN_S)
+        node.ok("resources", "rm", "matrix-engine", "--yes")
 
 
 @Feature(

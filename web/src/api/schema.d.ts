@@ -2943,10 +2943,10 @@ export interface paths {
         put?: never;
         /**
          * Bind a resource
-         * @description Start binding a resource of the application's project. A running application is deployed again with it.
+         * @description Start binding a model, or a resource of the project. A running application is deployed again with it.
          *
          *     If that fails, the binding is removed again. `copy_data` replaces the resource's data after a backup, and also
-         *     needs the permission `resource.delete`.
+         *     needs the permission `resource.delete`. A model needs `model.call`. `resource` may also name it or its server.
          */
         post: operations["bindResource"];
         delete?: never;
@@ -8494,14 +8494,22 @@ export interface components {
         };
         /**
          * BindingOptions
-         * @description How a resource is bound to an application.
+         * @description How a resource or a model is bound to an application.
          */
         BindingOptions: {
             /**
              * Resource
+             * @description Omit it with `model`, from which it is then derived.
+             * @default
              * @example main
              */
-            resource: string;
+            resource?: string;
+            /**
+             * Model
+             * @description A model of any trusted node.
+             * @example null
+             */
+            model?: string | null;
             /**
              * Components
              * @description The components that get it. By default, all except databases, caches and queues, or with `replaces`, the clients of that component.
@@ -8557,6 +8565,12 @@ export interface components {
              * @example main
              */
             resource: string;
+            /**
+             * Model
+             * @description The bound model. `resource` is then only the binding's name.
+             * @example null
+             */
+            model: string | null;
             /**
              * State
              * @enum {string}
@@ -19918,9 +19932,17 @@ export interface components {
         ResourceBinding: {
             /**
              * Resource
+             * @description Omit it with `model`, from which it is then derived.
+             * @default
              * @example main
              */
             resource: string;
+            /**
+             * Model
+             * @description A model of any trusted node.
+             * @example null
+             */
+            model: string | null;
             /**
              * Components
              * @description The components that get it. By default, all except databases, caches and queues, or with `replaces`, the clients of that component.
@@ -23313,6 +23335,8 @@ export interface components {
          *         source: The code from which a container's image is built, in place of `image`.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         models: The models that a container may call, with `OPENAI_BASE_URL` and `OPENAI_API_KEY`. `OPENAI_MODEL` is
+         *             the first.
          *         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
          *         pids_limit: The most processes and threads. Zero selects a limit that follows the CPU and memory.
          *         options: Further options of a container.
@@ -23377,6 +23401,11 @@ export interface components {
             secrets: {
                 [key: string]: string;
             };
+            /**
+             * Models
+             * @default []
+             */
+            models: string[];
             /** Working Dir */
             working_dir: string | null;
             /** User */
@@ -25774,6 +25803,8 @@ export interface components {
          *         source: The code from which a container's image is built, in place of `image`.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         models: The models that a container may call, with `OPENAI_BASE_URL` and `OPENAI_API_KEY`. `OPENAI_MODEL` is
+         *             the first.
          *         shm_bytes: The size of `/dev/shm`, whose content counts toward the memory limit. Zero selects that limit.
          *         pids_limit: The most processes and threads. Zero selects a limit that follows the CPU and memory.
          *         options: Further options of a container.
@@ -25838,6 +25869,11 @@ export interface components {
             secrets?: {
                 [key: string]: string;
             };
+            /**
+             * Models
+             * @default []
+             */
+            models?: string[];
             /** Working Dir */
             working_dir?: string | null;
             /** User */
@@ -31021,7 +31057,7 @@ export interface operations {
             header?: never;
             path: {
                 app: string;
-                /** @description The name of the resource. */
+                /** @description The binding's `resource`. */
                 bound: string;
             };
             cookie?: never;

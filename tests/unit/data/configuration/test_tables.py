@@ -13,6 +13,7 @@ SECTIONS = {
     "environments": {"environment"},
     "firewall_rules": {"firewall_rules"},
     "job_states": {"paused_jobs"},
+    "model_bindings": {"bindings"},
     "preview_policies": {"previews"},
     "push_triggers": {"push", "is_push_paused"},
     "resource_bindings": {"bindings", "resources"},

@@ -162,7 +162,7 @@ export function UnbindDialog({ binding, onClose }: { binding: Binding; onClose: 
   const t = useT();
   const track = useTrackRun();
   const { app, resource, replaces } = binding;
-  const names = { app, resource };
+  const names = { app, resource: binding.model ?? resource };
   const [restoresReplaced, setRestoresReplaced] = useState(false);
   async function unbind() {
     const params = { path: { app, bound: resource }, query: { restore_replaced: restoresReplaced } };
@@ -185,7 +185,7 @@ export function UnbindDialog({ binding, onClose }: { binding: Binding; onClose: 
       description={t("unbind.effect")}
       confirmLabel={t("unbind.label")}
       disabled={!!replaces && !restoresReplaced}
-      cli={["resources", "unbind", "-a", app, resource, restoresReplaced && "--restore-replaced"]}
+      cli={["resources", "unbind", "-a", app, names.resource, restoresReplaced && "--restore-replaced"]}
       onConfirm={unbind}
     >
       {replaces && (

@@ -87,8 +87,9 @@ export function BindingsCard({ owner }: { owner: BindingOwner }) {
 
 function BindingRow(props: { binding: Binding; side: BindingOwner["side"]; onUnbind?: () => void }) {
   const t = useT();
-  const { app, resource, state, message, components, variables, replaces, path, read_only } = props.binding;
-  const [name, to] = props.side === "app" ? [resource, `/resources/${resource}`] : [app, `/apps/${app}/data`];
+  const { app, resource, model, state, message, components, variables, replaces, path, read_only } = props.binding;
+  const bound: [string, string] = model ? [model, "/models"] : [resource, `/resources/${resource}`];
+  const [name, to] = props.side === "app" ? bound : [app, `/apps/${app}/data`];
   const details = [replaces && t("replaces", { name: replaces }), path, read_only && t("readOnly")];
   return (
     <tr data-binding={name}>

@@ -254,14 +254,15 @@ export function SourceFields({ state }: { state: FormState }) {
 /** Show the fields that replace an image's entrypoint, working directory and user, and its mounts. */
 export function ContainerFields({ state }: { state: FormState }) {
   const t = useT();
-  const { entrypoint, workingDir, user, volumes } = state.form;
+  const { entrypoint, workingDir, user, volumes, models } = state.form;
   return (
-    <FieldGroup title={t("form.containerOptions")} startOpen={!!(entrypoint || workingDir || user || volumes)}>
+    <FieldGroup title={t("form.containerOptions")} startOpen={!!(entrypoint || workingDir || user || volumes || models)}>
       <div className="grid gap-4 sm:grid-cols-3">
         <TextField state={state} name="entrypoint" />
         <TextField state={state} name="workingDir" />
         <TextField state={state} name="user" />
         <TextField state={state} name="volumes" hint={t("hints.volumes")} rows={2} className="col-span-full" />
+        <TextField state={state} name="models" hint={t("hints.models")} rows={2} className="col-span-full" />
       </div>
     </FieldGroup>
   );

@@ -60,6 +60,7 @@ export function SpecCard({ spec, cli, extra }: SpecCardProps) {
     { label: t("fields.workingDir"), value: showCode(spec.working_dir) },
     { label: t("fields.user"), value: showCode(spec.user) },
     { label: t("fields.volumes"), value: showCode(spec.volumes.map(formatVolume).join("\n")) },
+    { label: t("fields.models"), value: showCode(spec.models.join("\n")) },
     { label: t("fields.cloudInit"), value: showCode(vm.cloud_init) },
     { label: t("fields.ports"), value: showCode(spec.ports.map(formatPort).join(", ")) },
     { label: t("spec.variables"), value: showCode(formatPairs(spec.env).join("\n")) },

@@ -23,6 +23,7 @@ export function buildRunCommand(spec: SpecInput): CliArgument[] {
     ...buildDemandOptions(spec),
     ...repeat("--env", formatPairs(spec.env)),
     ...repeat("--secret", formatPairs(spec.secrets)),
+    ...repeat("--model", spec.models ?? []),
     ...option("--entrypoint", spec.entrypoint && program),
     ...option("--workdir", spec.working_dir),
     ...option("--user", spec.user),

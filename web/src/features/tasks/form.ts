@@ -39,6 +39,7 @@ const TEXT_FIELDS = [
   "workingDir",
   "user",
   "volumes",
+  "models",
   "cloudInit",
   "ports",
   "regions",
@@ -123,7 +124,7 @@ export const EMPTY_FORM: TaskForm = {
 const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
   container: [
     ...(["image", "entrypoint", "workingDir", "user", "bandwidth", "shm", "pids", "options"] as const),
-    ...(["volumes", "gpu", "gpuModels", "gpuMemory", "devices"] as const),
+    ...(["volumes", "models", "gpu", "gpuModels", "gpuMemory", "devices"] as const),
   ],
   process: [],
   vm: ["image", "cloudInit", "ports", "bootTimeout"],
@@ -175,6 +176,7 @@ export function fillForm(spec: TaskSpec): TaskForm {
     workingDir: spec.working_dir ?? "",
     user: spec.user ?? "",
     volumes: spec.volumes.map(formatVolume).join("\n"),
+    models: spec.models.join("\n"),
     cloudInit: spec.vm.cloud_init,
     bootTimeout: show(spec.vm.boot_timeout_s),
     ports: spec.ports.map(formatPort).join(", "),
@@ -289,6 +291,7 @@ export function buildSpec(input: TaskForm): SpecInput {
     pids_limit: read("pids"),
     options: form.options,
     volumes: parseVolumes(form.volumes) ?? [],
+    models: form.models.split("\n").flatMap((line) => line.trim() || []),
     env: pickVariables(false),
     secrets: pickVariables(true),
     vm: { cloud_init: form.cloudInit.trim() && form.cloudInit, boot_timeout_s: read("bootTimeout") },

@@ -14,6 +14,7 @@ const SPEC: TaskSpec = {
   entrypoint: ["env", "-i"],
   env: { A: "two\nlines" },
   secrets: { TOKEN: "keys/api" },
+  models: ["org/Tiny"],
   working_dir: "/tmp",
   user: "nobody",
   shm_bytes: 2 ** 26,
