@@ -5,21 +5,31 @@ import shutil
 import stat
 import subprocess
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, NamedTuple
 
 from iarnet.cli.checkout import Checkout, find_checkout, read_small_file
 from iarnet.cli.ignore_patterns import IgnorePattern, parse_ignore_patterns
+from iarnet.cli.transfers import translate_os_errors
 from iarnet.errors import InvalidInput
 from iarnet.sources.directory_tree import DirectoryTree
 
 IGNORE_FILE = ".iarnetignore"
 ENV_FILES = (".env", ".env.local", ".env.*.local")
 OUTPUT_MARKER = ".iarnet-outputs"
-"""The file that marks a directory as holding the outputs of tasks, which are no source code."""
-_DEFAULT_PATTERNS = ("node_modules/", ".venv/", "__pycache__/", ".DS_Store", ".iarnet/", OUTPUT_MARKER, *ENV_FILES)
+"""The file that lists, one per line, the outputs of tasks that were downloaded into its directory."""
+_DEFAULT_PATTERNS = (
+    "node_modules/",
+    ".venv/",
+    "__pycache__/",
+    ".DS_Store",
+    ".iarnet/",
+    ".iarnet-partial-*",
+    OUTPUT_MARKER,
+    *ENV_FILES,
+)
 
 
 class LocalFile(NamedTuple):
@@ -68,14 +78,22 @@ def open_directory_tree(root: Path, environ: Mapping[str, str]) -> DirectoryTree
 
 
 def mark_output_directory(directory: Path, root: Path) -> None:
-    """Create a directory for outputs, and keep it out of the uploads of `root` if it is below that."""
+    """Create a directory for outputs, and if it is below `root`, have `record_outputs` keep them out of uploads."""
     if root in directory.resolve().parents:
-        try:
+        with translate_os_errors("create", directory):
             directory.mkdir(parents=True, exist_ok=True)
             (directory / OUTPUT_MARKER).touch()
-        except OSError as error:
-            message = f"Cannot write to {directory}: {error.strerror}."
-            raise InvalidInput(message, where=str(directory), hint="Check the path.") from None
+
+
+def record_outputs(directory: Path, files: Iterable[Path]) -> None:
+    """List the files that a download is about to create in a marked directory. Raises `OSError`.
+
+    A file that exists is not added, because it may be code.
+    """
+    if (marker := directory / OUTPUT_MARKER).is_file():
+        new = {each for each in files if not os.path.lexists(each)} - _read_outputs(directory)
+        with marker.open("ab") as file:
+            file.writelines(os.fsencode(f"{each.relative_to(directory).as_posix()}\n") for each in sorted(new))
 
 
 def read_link(path: Path) -> bytes:
@@ -95,7 +113,13 @@ class _Scanner:
     tracked: Mapping[Path, str]
 
     def scan(
-        self, directory: Path, git: Sequence[_Rules], own: Sequence[_Rules], *, only_tracked: bool = False
+        self,
+        directory: Path,
+        git: Sequence[_Rules],
+        own: Sequence[_Rules],
+        *,
+        only_tracked: bool = False,
+        outputs: frozenset[Path] = frozenset(),
     ) -> None:
         git = [*git, *_read_rules(directory, directory / ".gitignore")]
         own = [*own, *_read_rules(directory, directory / IGNORE_FILE)]
@@ -103,7 +127,7 @@ class _Scanner:
             status, name = path.lstat(), path.relative_to(self.found.root).as_posix()
             suffix = "/" * stat.S_ISDIR(status.st_mode)
             decision = _match(own, path, suffix)
-            is_output = bool(suffix) and os.path.exists(path / OUTPUT_MARKER)
+            is_output = not suffix and path in outputs
             is_ignored_by_git = decision is None and bool(only_tracked or is_output or _match(git, path, suffix))
             if decision or (is_ignored_by_git and path not in self.tracked):
                 self.found.ignored.append(name + suffix)
@@ -116,7 +140,13 @@ class _Scanner:
             elif target != path:  # also a junction on Windows
                 self.found.files.append(LocalFile(name, "120000", len(read_link(path))))
             elif suffix:
-                self.scan(path, git, own, only_tracked=is_ignored_by_git)
+                below = outputs | _read_outputs(path) if decision is None else frozenset()
+                self.scan(path, git, own, only_tracked=is_ignored_by_git, outputs=below)
+
+
+def _read_outputs(directory: Path) -> frozenset[Path]:
+    lines = marker.read_bytes().splitlines() if (marker := directory / OUTPUT_MARKER).is_file() else []
+    return frozenset(directory / os.fsdecode(line) for line in lines)
 
 
 def _match(rules: Sequence[_Rules], path: Path, suffix: str) -> bool | None:

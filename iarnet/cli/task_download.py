@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_client import TaskClient
-from iarnet.cli.task_transfer import translate_os_errors
-from iarnet.cli.transfers import PartialFile, StatusLine, has_content, show_progress
+from iarnet.cli.transfers import PartialFile, StatusLine, has_content, show_progress, translate_os_errors
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.quantity import format_size
 from iarnet.models.task_files import TaskFile, is_safe_path
@@ -46,20 +45,30 @@ def save_outputs(session: CliSession, tasks: Sequence["Task"], directory: Path, 
     With `by_name`, each task or array first gets a subdirectory with its name, or without one, the task's ID.
     """
     for task in tasks:
-        if task.attempts and (outputs := task.attempts[-1].outputs) and not outputs.error:
+        usable = (each for each in reversed(task.attempts) if each.outputs and not each.outputs.error)
+        if source := next(usable, None):
             target = directory / (task.spec.name or task.id) if by_name else directory
             target = target / str(task.index) if task.spec.count > 1 else target
-            download_outputs(session, task, target, attempt=task.attempts[-1].number)
+            download_outputs(session, task, target, attempt=source.number, top=directory)
 
 
 def download_outputs(
-    session: CliSession, task: "Task", directory: Path, path: str = "", attempt: int | None = None
+    session: CliSession,
+    task: "Task",
+    directory: Path,
+    path: str = "",
+    attempt: int | None = None,
+    *,
+    top: Path | None = None,
 ) -> list[TaskFile]:
     """Download a task's outputs, or the file at `path` among them, into a directory, and return the files.
 
     Outputs that are still in the task's instance are collected first. `attempt` is as for
-    `Task.find_output_attempt`.
+    `Task.find_output_attempt`. `top` is the directory that the user has named, if `directory` is below it.
     """
+    # Imported lazily: a task without outputs does not need it.
+    from iarnet.cli.directory_files import record_outputs
+
     client = TaskClient(session)
     if source := task.find_output_attempt(attempt):
         attempt = source.number
@@ -71,12 +80,13 @@ def download_outputs(
             hint = f"Run `iarnet tasks files {task.id}`."
             raise NotFound(f"The outputs have no file {path!r}.", where="PATH", hint=hint)
         entries = [found.model_copy(update={"path": path.rpartition("/")[2]})]
+    files = [file for file in entries if file.type == "file"]
     with translate_os_errors("write", directory):
+        record_outputs(top or directory, (directory / file.path for file in files if is_safe_path(file.path)))
         try:
             _fetch_missing(session, client, task, attempt, find_missing_files(entries, directory))
         except Conflict:  # a part that an earlier command has left was damaged, and is now discarded
             _fetch_missing(session, client, task, attempt, find_missing_files(entries, directory))
-    files = [file for file in entries if file.type == "file"]
     if not session.output.json:
         size = format_size(sum(file.size_bytes for file in files))
         session.output.print_note(f"Saved {len(files)} file{'s' * (len(files) != 1)} ({size}B) to {directory}.")
@@ -84,14 +94,27 @@ def download_outputs(
         ending = "" if source.exit_code is None else f" Its program exited with {source.exit_code}."
         note = f"The files are from attempt {attempt}, which was given up, and may be incomplete.{ending}"
         session.output.print_note(note, style="yellow")
+    if not files:
+        note = "The task left no files in $IARNET_OUTPUT_DIR. Write the results to that directory."
+        session.output.print_note(note, style="yellow")
     if not path:
         report_skipped_outputs(session, task, attempt)
     return files
 
 
 def report_skipped_outputs(session: CliSession, task: "Task", attempt: int | None = None) -> None:
-    """Print a warning if entries of the task's output directory were not kept."""
-    if (source := task.find_output_attempt(attempt)) and (outputs := source.outputs) and outputs.skipped:
+    """Print a warning if entries of the output directory were not kept, or those of an attempt are missing."""
+    source = task.find_output_attempt(attempt)
+    for each in task.attempts:
+        if source and each.number < source.number and each.outputs and not each.has_stored_outputs:
+            command = f"iarnet tasks download {task.id} --attempt {each.number}"
+            state = f"They are still on {each.provider_id}. Run `{command}`."
+            if each.outputs.error and not each.holds_outputs:
+                state = each.outputs.error.message
+            session.output.print_note(
+                f"The outputs of attempt {each.number} are not included. {state}", style="yellow"
+            )
+    if source and (outputs := source.outputs) and outputs.skipped:
         more = outputs.skipped_count - len(outputs.skipped)
         names = ", ".join(outputs.skipped) + (f" and {more} more" if more else "")
         session.output.print_note(f"Not kept, as links, special files or unusable names: {names}.", style="yellow")

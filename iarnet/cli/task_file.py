@@ -35,7 +35,7 @@ _TEXT_KEYS = {
 def read_task_file(session: CliSession, path: str, output: str | None = None) -> list[SpecFields]:
     """Read the specs in a task file, or in standard input if `path` is `-`, and upload their inputs and sources.
 
-    The directory `output` is left out of the sources.
+    The files that are downloaded to `output` are left out of the sources.
 
     Raises:
         InvalidInput: The file is unreadable or invalid. The error names the line.

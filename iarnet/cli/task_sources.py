@@ -42,8 +42,8 @@ class SourceOptions:
     def read_source(self, session: CliSession, text: str, base: Path, output: Path | None = None) -> SpecFields:
         """Return the `source` for a Git URL, or for a directory relative to `base`, which is uploaded.
 
-        With a ref, a directory stands for its Git repository, as for `iarnet deploy`. The directory `output` is left
-        out of this upload and of later ones.
+        With a ref, a directory stands for its Git repository, as for `iarnet deploy`. The files that are
+        downloaded to `output` are left out of later uploads.
 
         Raises:
             NotFound: There is no such directory.

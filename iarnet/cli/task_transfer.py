@@ -4,12 +4,11 @@ import os
 import re
 import stat
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
 from pathlib import Path
 
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields
-from iarnet.cli.transfers import show_progress
+from iarnet.cli.transfers import show_progress, translate_os_errors
 from iarnet.errors import InvalidInput, PayloadTooLarge
 from iarnet.models.quantity import format_size
 from iarnet.models.task_files import TaskFile, is_safe_path
@@ -131,13 +130,3 @@ def _read_file(path: Path, file: TaskFile) -> Iterator[bytes]:
             yield source.read(min(file_archive.CHUNK_BYTES, file.size_bytes - start))
         if source.tell() != file.size_bytes or source.read(1):
             raise InvalidInput(f"{path} changed while it was read.", where=str(path), hint="Run the command again.")
-
-
-@contextmanager
-def translate_os_errors(verb: str, path: Path) -> Iterator[None]:
-    """Raise `InvalidInput` for an `OSError` of the block, which acts on a local path as `verb` says."""
-    try:
-        yield
-    except OSError as error:
-        where = str(error.filename2 or error.filename or path)
-        raise InvalidInput(f"Cannot {verb} {where}: {error.strerror}.", where=where, hint="Check the path.") from None

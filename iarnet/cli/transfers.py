@@ -1,5 +1,6 @@
 """Downloads that resume and are verified, and the display of a transfer's progress."""
 
+import errno
 import hashlib
 import os
 import time
@@ -13,7 +14,7 @@ from rich.segment import ControlType
 from rich.text import Text
 
 from iarnet.cli.output import ConsoleOutput, to_single_line
-from iarnet.errors import Conflict
+from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput
 
 _STATUS_INTERVAL_S = 30.0
 _PARTIAL_PREFIX = ".iarnet-partial-"
@@ -120,3 +121,24 @@ def show_progress(
     with progress.Progress(*columns, console=output.err, transient=True, redirect_stdout=False) as bar:
         task = bar.add_task(to_single_line(label), total=total_bytes, completed=done_bytes)
         yield lambda count: bar.advance(task, count)
+
+
+@contextmanager
+def translate_os_errors(verb: str, path: Path) -> Iterator[None]:
+    """Translate an `OSError` of the block, which acts on a local path as `verb` says.
+
+    Raises:
+        InsufficientCapacity: The disk is full.
+        InvalidInput: Any other failure.
+    """
+    try:
+        yield
+    except OSError as error:
+        where = str(error.filename2 or error.filename or path)
+        message = f"Cannot {verb} {where}: {error.strerror}."
+        if error.errno in (errno.ENOSPC, errno.EDQUOT):
+            hint = "Existing files are intact. Free up space, then resume with `iarnet tasks download ID`."
+            raise InsufficientCapacity(
+                message, where=where, hint=hint if verb == "write" else "Free up space."
+            ) from None
+        raise InvalidInput(message, where=where, hint="Check the path.") from None

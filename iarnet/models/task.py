@@ -343,13 +343,18 @@ class TaskAttempt(Value):
 
     @property
     def holds_outputs(self) -> bool:
-        """Whether its instance has outputs that could not be collected."""
+        """Whether its instance has outputs that have not been collected."""
         return self.outputs is not None and self.outputs.is_retained
 
     @property
     def holds_final_outputs(self) -> bool:
-        """Whether it holds the outputs of a program that was seen to end. No attempt follows it."""
-        return self.holds_outputs and not self.was_given_up
+        """Whether collecting the outputs of a program that was seen to end has failed. No attempt follows it."""
+        return bool(self.holds_outputs and self.outputs and self.outputs.error) and not self.was_given_up
+
+    @property
+    def has_stored_outputs(self) -> bool:
+        """Whether its outputs have been collected."""
+        return self.outputs is not None and not (self.outputs.error or self.outputs.is_retained)
 
     @property
     def lacks_only_outputs(self) -> bool:

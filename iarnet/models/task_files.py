@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Annotated, Literal, NamedTuple, Self
 
@@ -93,12 +93,16 @@ class TaskFile(Value):
 
 
 class FileSet(Value):
-    """The index of an upload, or of the outputs of a task. `archive` names its file in `FileStorage`."""
+    """The index of an upload, or of the outputs of an attempt. `archive` names its file in `FileStorage`.
+
+    `bases` are the IDs of the sets of earlier attempts, oldest first. Their files count unless they are replaced.
+    """
 
     id: str
     archive: str
     project: str = DEFAULT_PROJECT
     files: tuple[TaskFile, ...]
+    bases: tuple[str, ...] = ()
 
     @property
     def size_bytes(self) -> int:
@@ -127,6 +131,18 @@ def build_upload_id(project: str, files: Iterable[TaskFile]) -> str:
     return hashlib.sha256(f"{project}\n{listing}".encode()).hexdigest()
 
 
-def build_outputs_id(task_id: str, given_up_attempt: int | None = None) -> str:
-    """Return the ID of the file set that holds a task's outputs, or those of an attempt that was given up."""
-    return f"outputs.{task_id}" + (f".{given_up_attempt}" if given_up_attempt else "")
+def build_outputs_id(task_id: str, attempt: int | None = None) -> str:
+    """Return the ID of the file set that holds a task's outputs, or those of one attempt."""
+    return f"outputs.{task_id}" + (f".{attempt}" if attempt else "")
+
+
+def merge_file_sets(sets: Sequence[FileSet]) -> list[tuple[TaskFile, str]]:
+    """Return the files of all sets, sorted by path, each with its archive. For equal paths, the last set wins."""
+    found: dict[str, tuple[TaskFile, str]] = {}
+    for file_set in reversed(sets):
+        for file in file_set.files:
+            # A parent precedes its files, and is missing or a file if a later file has replaced it.
+            parent = file.path.rpartition("/")[0]
+            if not parent or (parent in found and found[parent][0].type == "directory"):
+                found.setdefault(file.path, (file, file_set.archive))
+    return [found[path] for path in sorted(found)]

@@ -22,6 +22,7 @@ _SETS = select(_set.file_set)
 _IDS = select(_set.id)
 _ARCHIVES = select(_set.archive)
 _TASKS = select(task_rows.c.task)
+_USERS = select(file_set_references.c.task_id)
 _RENEW = update(file_sets).where(_set.id == bindparam("set_id"))
 _DELETE_UNUSED = (
     delete(file_sets)
@@ -50,19 +51,25 @@ class SqlTaskFileRepository:
         return await self._database.write_serializable(work)
 
     async def put_outputs(self, task_id: str, attempt: int, file_set: FileSet) -> None:
-        """Check the attempt and write the row in one transaction."""
+        """Check the attempt, and write the rows and their references in one transaction."""
 
         def work(connection: Connection) -> None:
             task: Task | None = select_rows(connection, _TASKS, id=task_id).scalar()
-            if task and task.is_finished and file_set.id == build_outputs_id(task_id, attempt):
-                reference = {"task_id": task_id, "file_set_id": file_set.id}
+            if not task:
+                message = f"Task {task_id} has been removed, so its outputs are not stored."
+                raise Conflict(message, where=task_id, hint="Submit it again.")
+            _replace(connection, file_set, _EXPIRED)
+            users = [task_id]
+            if task.state not in WAITING_STATES and task.next_attempt_number == attempt + 1:
+                id = build_outputs_id(task_id)
+                result = FileSet(id=id, archive=file_set.archive, project=file_set.project, files=(), bases=ids)
+                _replace(connection, result, _EXPIRED)
+                users = [*select_rows(connection, _USERS, file_set_id=id).scalars()]
+            for reference in ({"task_id": user, "file_set_id": each} for user in users for each in ids):
                 delete_rows(connection, file_set_references, **reference)
                 connection.execute(file_set_references.insert(), reference)
-            elif not task or task.state in WAITING_STATES or task.next_attempt_number != attempt + 1:
-                message = f"Attempt {attempt} of task {task_id} has been superseded, so its outputs are not stored."
-                raise Conflict(message, where=task_id, hint=f"See `iarnet tasks show {task_id}`.")
-            _replace(connection, file_set, _EXPIRED)
 
+        ids = (*file_set.bases, file_set.id)
         await self._database.write_serializable(work)
 
     async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:
@@ -78,7 +85,7 @@ class SqlTaskFileRepository:
 
     async def delete_unused(self, now: datetime) -> list[str]:
         """Delete the rows."""
-        return await self._database.write_serializable(lambda c: [*c.execute(_DELETE_UNUSED, {"now": now}).scalars()])
+        return await self._database.write_serializable(lambda c: sorted({*c.scalars(_DELETE_UNUSED, {"now": now})}))
 
 
 def add_file_references(connection: Connection, tasks: Sequence[Task]) -> None:
@@ -87,6 +94,9 @@ def add_file_references(connection: Connection, tasks: Sequence[Task]) -> None:
         if not select_rows(connection, _IDS, id=id).first():
             raise _not_found_error(id)
     pairs = {(task.id, each.file_set) for task in tasks for each in task.inputs}
+    for id in {each.file_set for task in tasks for each in task.inputs}:
+        if found := select_rows(connection, _SETS, id=id).scalar():
+            pairs |= {(user, base) for user, each in pairs if each == id for base in found.bases}
     pairs |= {(task.id, build_outputs_id(task.id)) for task in tasks if task.spec.outputs}
     if pairs:
         connection.execute(file_set_references.insert(), [{"task_id": a, "file_set_id": b} for a, b in pairs])

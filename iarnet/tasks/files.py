@@ -24,6 +24,7 @@ from iarnet.models.task_files import (
     build_outputs_id,
     build_upload_id,
     is_safe_path,
+    merge_file_sets,
 )
 from iarnet.providers import file_archive
 from iarnet.providers.file_transfer import open_upload, translate_disk_errors
@@ -126,20 +127,19 @@ class TaskFileService:
             Conflict: The task has not finished.
             NotFound: It has no outputs, or the directory lacks their content.
         """
-        outputs = await self._get_outputs(task, attempt)
-        return await asyncio.to_thread(file_archive.locate_files, outputs.files, _get_mtime(task))
+        files, _ = await self._load_files(_select_outputs(task, attempt), task.project)
+        return await asyncio.to_thread(file_archive.locate_files, [file for file, _ in files], _get_mtime(task))
 
     async def open_outputs(self, task: Task, path: str = "", attempt: int | None = None) -> Download:
         """Return one of a task's output files, or without `path`, an archive of all. Raises as `list_outputs`."""
-        outputs = await self._get_outputs(task, attempt)
-        source = self.policy.files.directory / outputs.archive
+        files, version = await self._load_files(_select_outputs(task, attempt), task.project)
         if not path:
-            files = [(file, source) for file in outputs.files]
             archive = await asyncio.to_thread(file_archive.open_archive, files, _get_mtime(task))
-            return Download(archive, 0, archive.seek(0, io.SEEK_END), outputs.archive)
-        if not (file := next((each for each in outputs.files if (each.path, each.type) == (path, "file")), None)):
+            return Download(archive, 0, archive.seek(0, io.SEEK_END), version)
+        if not (found := next((each for each in files if (each[0].path, each[0].type) == (path, "file")), None)):
             hint = f"List the outputs with `iarnet tasks files {task.id}`."
             raise NotFound(f"The outputs have no file {path!r}.", where="path", hint=hint)
+        file, source = found
         with translate_disk_errors(self.policy.files):
             return Download(source.open("rb"), file.offset, file.size_bytes, file.sha256)
 
@@ -149,7 +149,7 @@ class TaskFileService:
             build_archive_name(task, each)
             for task in removed
             for each in task.attempts
-            if each.outputs and each.outputs.error
+            if each.outputs and not each.has_stored_outputs
         ]
         if names := [*await self.store.task_files.delete_unused(self.clock()), *partial]:
             await asyncio.to_thread(self._delete, names)
@@ -169,21 +169,11 @@ class TaskFileService:
             orphans.append(name)
         await asyncio.to_thread(self._delete, orphans)
 
-    async def _get_outputs(self, task: Task, number: int | None) -> FileSet:
-        if not task.spec.outputs:
-            hint = "Submit it with `outputs: true`, or with `iarnet run --output DIR`."
-            raise NotFound(f"Task {task.id} keeps no outputs.", where=task.id, hint=hint)
-        if not task.is_finished:
-            raise Conflict(f"Task {task.id} is {task.state}.", where=task.id, hint="Wait until it has finished.")
-        if not ((attempt := task.find_output_attempt(number)) and (outputs := attempt.outputs)):
-            if number:
-                hint = f"See `iarnet tasks show {task.id}`."
-                raise NotFound(f"Task {task.id} has no outputs of attempt {number}.", where="attempt", hint=hint)
-            message = f"Task {task.id} has no outputs, because no program ran to its end."
-            raise NotFound(message, where=task.id, hint=f"See `iarnet tasks logs {task.id}`.")
-        if outputs.error:
-            raise NotFound(outputs.error.message, where=task.id, hint=outputs.error.hint)
-        return await self._get_file_set(build_file_set_id(task, attempt), task.project)
+    async def _load_files(self, id: str, project: str) -> tuple[list[tuple[TaskFile, Path]], str]:
+        """Return the files of a set and of its bases, each with its archive, and the name of its own archive."""
+        top = await self._get_file_set(id, project)
+        sets = [*[await self._get_file_set(each, project) for each in top.bases], top]
+        return [(file, self.policy.files.directory / name) for file, name in merge_file_sets(sets)], top.archive
 
     async def _get_file_set(self, id: str, project: str) -> FileSet:
         file_set = await self.store.task_files.get(id, project)
@@ -202,10 +192,10 @@ class TaskFileService:
         files: list[TaskFile] = []
         sources: dict[str, Path] = {}
         for each in inputs:
-            file_set = await self._get_file_set(each.file_set, project)
-            moved = [_move_file(file, each.name) for file in file_set.files]
-            sources |= dict.fromkeys((file.path for file in moved), directory / file_set.archive)
-            files += moved or [TaskFile(path=each.name, type="directory")]
+            found, _ = await self._load_files(each.file_set, project)
+            moved = [(_move_file(file, each.name), source) for file, source in found]
+            sources |= {file.path: source for file, source in moved}
+            files += [file for file, _ in moved] or [TaskFile(path=each.name, type="directory")]
             if len(files) > 2 * max_files:  # before a large array has filled the memory
                 files = file_archive.arrange_files(files, max_files)
         files = await asyncio.to_thread(file_archive.arrange_files, files, max_files)
@@ -240,9 +230,26 @@ def build_archive_name(task: Task, attempt: TaskAttempt) -> str:
     return f"outputs.{task.id}.{attempt.number}.{attempt.assigned_at:%Y%m%d%H%M%S%f}"
 
 
-def build_file_set_id(task: Task, attempt: TaskAttempt) -> str:
-    """Return the ID under which the outputs of an attempt are stored."""
-    return build_outputs_id(task.id, attempt.number if attempt.was_given_up else None)
+def _select_outputs(task: Task, number: int | None) -> str:
+    """Return the ID of the file set with the outputs of a finished task, as of an attempt."""
+    if not task.spec.outputs:
+        hint = "Submit it with `outputs: true`, or with `iarnet run --output DIR`."
+        raise NotFound(f"Task {task.id} keeps no outputs.", where=task.id, hint=hint)
+    if not task.is_finished:
+        raise Conflict(f"Task {task.id} is {task.state}.", where=task.id, hint="Wait until it has finished.")
+    if not ((attempt := task.find_output_attempt(number)) and (outputs := attempt.outputs)):
+        if number:
+            hint = f"See `iarnet tasks show {task.id}`."
+            raise NotFound(f"Task {task.id} has no outputs of attempt {number}.", where="attempt", hint=hint)
+        message = f"Task {task.id} has no outputs, because no program ran to its end."
+        raise NotFound(message, where=task.id, hint=f"See `iarnet tasks logs {task.id}`.")
+    if outputs.error:
+        raise NotFound(outputs.error.message, where=task.id, hint=outputs.error.hint)
+    if outputs.is_retained:
+        message = f"The outputs of attempt {attempt.number} are still on {attempt.provider_id}."
+        hint = f"Run `iarnet tasks download {task.id} --attempt {attempt.number}`."
+        raise NotFound(message, where=task.id, hint=hint)
+    return build_outputs_id(task.id, attempt.number)
 
 
 def _list_resumable_archives(task: Task) -> list[str]:

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
 
 import structlog
@@ -18,7 +18,7 @@ from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.providers.base import LingeringTasks, Provider, Providers
-from iarnet.scheduling.queue.task_lifecycle import discard_held_outputs
+from iarnet.scheduling.queue.output_lifecycle import discard_outputs
 from iarnet.store.base import Store
 from iarnet.tasks.own_volume import list_kept_volumes
 
@@ -29,9 +29,14 @@ log = structlog.get_logger()
 
 
 class TaskJanitor:
-    """Cleans up after tasks. Reconciliation repeats a cleanup that a crash or an outage has prevented."""
+    """Cleans up after tasks. Reconciliation repeats a cleanup that a crash or an outage has prevented.
+
+    Attributes:
+        save_outputs: Collects the outputs of a given-up attempt whose instance has to be removed.
+    """
 
     def __init__(self, store: Store, providers: Providers, owner: str) -> None:
+        self.save_outputs: Callable[[Task, TaskAttempt, Provider], Awaitable[None]] | None = None
         self._store = store
         self._providers = providers
         self._owner = owner
@@ -63,12 +68,16 @@ class TaskJanitor:
         Raises:
             ProviderError: The instance may still run.
         """
+        if isinstance(provider, LingeringTasks) and (task.state == "succeeded" or not task.is_finished):
+            # There, a stopped instance keeps its devices and its volume from other work.
+            if self.save_outputs and attempt.holds_outputs:
+                await self.save_outputs(task, attempt, provider)
+            task = await self._store.tasks.update(task.id, lambda current: discard_outputs(current, attempt.number))
+        await self.stop_instance(task, attempt, provider)
+
+    async def stop_instance(self, task: Task, attempt: TaskAttempt, provider: Provider) -> None:
+        """Stop a retained instance and record its exit code, or remove any other. Raises `ProviderError`."""
         number, name = attempt.number, attempt.instance
-        if isinstance(provider, LingeringTasks) and not task.is_finished:
-            # There, a stopped instance keeps its devices and its volume from the next attempt.
-            task = await self._store.tasks.update(
-                task.id, lambda current: current if current.is_finished else discard_held_outputs(current, number)
-            )
         if not ((current := task.find_attempt(number)) and current.is_retained):
             await provider.remove(name, TASK_EPOCH)
         elif current.exit_code is None:

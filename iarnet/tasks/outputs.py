@@ -19,7 +19,7 @@ from iarnet.errors import (
 )
 from iarnet.models.resources import MIB
 from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutputs
-from iarnet.models.task_files import FileSet
+from iarnet.models.task_files import FileSet, build_outputs_id, merge_file_sets
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.providers.base import LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import require_task_files
@@ -30,7 +30,7 @@ from iarnet.scheduling.queue import output_lifecycle
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from iarnet.tasks.base import TaskPolicy
-from iarnet.tasks.files import build_archive_name, build_file_set_id
+from iarnet.tasks.files import build_archive_name
 from iarnet.tasks.janitor import TaskJanitor
 
 _LISTED_SKIPPED = 20
@@ -67,8 +67,8 @@ class OutputCollector:
                 if not output_lifecycle.is_collection_due(current := await self.store.tasks.get(task.id), attempt):
                     return current
                 if attempt.was_given_up:
-                    await self.janitor.stop_given_up(task, attempt, provider)
-                outputs = await self._store_outputs(task, attempt, provider, incoming)
+                    await self.janitor.stop_instance(current, attempt, provider)
+                outputs = await self._store_outputs(current, attempt, provider, incoming)
             except (ProviderUnavailable, StoreUnavailable):
                 raise
             except IarnetError as error:
@@ -77,6 +77,26 @@ class OutputCollector:
                 return await self.record_failure(task, attempt, error)
             fault_injection.crash_if_fault_armed("task.collected")
             return await self._record(task, attempt, outputs)
+
+    async def collect_held(self, task: Task) -> None:
+        """Collect the outputs that ended attempts hold, and remove their instances. Skip unreachable providers."""
+        if not (held := [each for each in task.attempts if each.holds_outputs]):
+            return
+        states = await self.store.providers.list_states()
+        reachable = {each.info.id for each in states if each.status != "unreachable"}
+        for attempt in held:
+            if attempt.provider_id in reachable and output_lifecycle.is_collection_due(task, attempt):
+                try:
+                    task = await self.collect(task, attempt, self._get_provider(attempt))
+                except (ProviderUnavailable, Forbidden) as error:  # they stay there, as the attempt shows
+                    log.warning("collecting earlier outputs failed", task=task.id, problem=error.message)
+                if (current := task.find_attempt(attempt.number)) and not current.is_retained:
+                    await self._release_instance(task, current)
+
+    async def collect_given_up(self, task: Task, attempt: TaskAttempt, provider: Provider) -> None:
+        """Collect the outputs of a given-up attempt, whether or not its task has finished. Raises as `collect`."""
+        request = partial(output_lifecycle.set_collecting, number=attempt.number, is_collecting=True)
+        await self.collect(await self.store.tasks.update(task.id, request), attempt, provider)
 
     async def record_failure(self, task: Task, attempt: TaskAttempt, error: IarnetError) -> Task:
         """Record that the outputs of an attempt could not be collected, and return the task."""
@@ -137,12 +157,15 @@ class OutputCollector:
         finally:
             reporter.cancel()
             await asyncio.wait([reporter])
-        id, archive = build_file_set_id(task, attempt), incoming.path.name
-        stored = FileSet(id=id, archive=archive, project=task.project, files=tuple(files))
+        earlier = (each for each in task.attempts if each.number < attempt.number and each.has_stored_outputs)
+        bases = tuple(build_outputs_id(task.id, each.number) for each in earlier)
+        id, archive = build_outputs_id(task.id, attempt.number), incoming.path.name
+        stored = FileSet(id=id, archive=archive, project=task.project, files=tuple(files), bases=bases)
         await self.store.task_files.put_outputs(task.id, attempt.number, stored)
+        merged = merge_file_sets([*[await self.store.task_files.get(each, task.project) for each in bases], stored])
         return TaskOutputs(
-            file_count=stored.file_count,
-            size_bytes=stored.size_bytes,
+            file_count=sum(file.type == "file" for file, _ in merged),
+            size_bytes=sum(file.size_bytes for file, _ in merged),
             skipped_count=len(skipped),
             skipped=tuple(skipped[:_LISTED_SKIPPED]),
         )

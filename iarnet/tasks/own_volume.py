@@ -19,11 +19,11 @@ def find_own_volume(task: Task) -> OwnVolumeLocation | None:
 
 def list_kept_volumes(task: Task) -> tuple[OwnVolumeLocation, ...]:
     """Return the volumes of a task that must not be deleted."""
-    if not task.own_volume or task.state == "succeeded":
+    if not task.own_volume:
         return ()
-    held = (each for each in task.attempts if each.was_given_up and each.is_retained and each.volume)
-    mounted = (OwnVolumeLocation(provider_id=each.provider_id, key=each.volume) for each in held)
-    return (*task.own_volume.locations, *mounted)
+    held = (each for each in task.attempts if each.holds_outputs or (each.was_given_up and each.is_retained))
+    mounted = (OwnVolumeLocation(provider_id=each.provider_id, key=each.volume) for each in held if each.volume)
+    return (*(() if task.state == "succeeded" else task.own_volume.locations), *mounted)
 
 
 def needs_own_volume(task: Task) -> bool:

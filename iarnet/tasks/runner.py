@@ -46,7 +46,7 @@ from iarnet.runtime import fault_injection
 from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue import task_lifecycle as lifecycle
 from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
-from iarnet.scheduling.queue.output_lifecycle import hold_outputs
+from iarnet.scheduling.queue.output_lifecycle import defer_outputs, hold_outputs
 from iarnet.scheduling.queue.volume_placement import find_failover_obstacle
 from iarnet.secrets.base import SecretStore, name_task_key_secret
 from iarnet.store.base import Clock, Store
@@ -123,6 +123,7 @@ class TaskRunner:
         )
         self._files = TaskFileService(self.store, self.policy, self.clock)
         self.outputs = OutputCollector(self.store, self.providers, self.secrets, self.janitor, self.policy)
+        self.janitor.save_outputs = self.outputs.collect_given_up
         self._holder = AllocationHolder(self.store, self.providers, self.dispatcher, self.clock, self._get_tick_s)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._overdue_since: dict[str, float] = {}
@@ -203,14 +204,31 @@ class TaskRunner:
             )
         fault_injection.crash_if_fault_armed("task.decided")
         needs_copy = needs_final_copy(task)
-        if until != "collect" and (needs_copy or lifecycle.awaits_outputs(task)):
+        if until != "collect" and (needs_copy or lifecycle.has_new_outputs(task)):
             return task
-        if lifecycle.awaits_outputs(task):
-            task = await self.outputs.collect(task, task.attempts[-1], provider)
+        if lifecycle.has_new_outputs(task):
+            task = await self._collect(task, provider)
             if not task.active_attempt or task.active_attempt.instance != name:  # another process has ended it
                 return task
+        is_retained = task.attempts[-1].holds_outputs or await self._release(task, provider)
+        task = await self._end(task, is_retained=is_retained)
+        # Last, so that work which has preempted the attempt does not wait for the transfers.
+        if self.keeper and needs_copy:
+            await self.keeper.copy(task, is_running=False)
         if task.attempts[-1].holds_outputs:
-            return await self._end(task)
+            await self.outputs.collect_held(task)
+        return task
+
+    async def _collect(self, task: Task, provider: Provider) -> Task:
+        """Collect the outputs of the attempt and of earlier ones, or leave that until the attempt has ended."""
+        # A pod, or an instance on a peer, may hold its devices until it is removed.
+        if lifecycle.will_retry(task) and not (isinstance(provider, LingeringTasks) or provider.info.node_id):
+            return await self.store.tasks.update(task.id, defer_outputs)
+        await self.outputs.collect_held(task)
+        return await self.outputs.collect(task, task.attempts[-1], provider)
+
+    async def _release(self, task: Task, provider: Provider) -> bool:
+        """Remove the instance of a decided attempt unless it is to be retained, and return whether it is."""
         has_exited = task.attempts[-1].exit_code is not None
         is_retained = has_exited and not task.spec.cleanup and not lifecycle.will_retry(task)
         is_retained |= has_exited and task.attempts[-1].was_filling_disk and not task.job
@@ -218,12 +236,8 @@ class TaskRunner:
             await self._remove(task, provider)
             fault_injection.crash_if_fault_armed("task.removed")
         elif isinstance(provider, LingeringTasks):
-            await provider.free_task(name)
-        task = await self._end(task, is_retained=is_retained)
-        # Last, so that work which has preempted the attempt does not wait for the upload.
-        if self.keeper and needs_copy:
-            await self.keeper.copy(task, is_running=False)
-        return task
+            await provider.free_task(task.attempts[-1].instance)
+        return is_retained
 
     async def _remove(self, task: Task, provider: Provider) -> None:
         if task.job:

@@ -255,10 +255,13 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     yield "Depends on", ", ".join(task.dependencies)
     yield "Inputs", ", ".join(each.name or "." for each in spec.inputs)
     for attempt, outputs in ((each, each.outputs) for each in reversed(task.attempts) if each.outputs):
+        is_earlier = attempt.was_given_up or attempt is not task.attempts[-1]
         kept = f"{outputs.file_count} files, {format_size(outputs.size_bytes)}B"
         if outputs.error:
-            kept = f"{outputs.error.message} {outputs.error.hint}" if attempt.was_given_up else outputs.error.message
-        yield f"Outputs of attempt {attempt.number}" if attempt.was_given_up else "Outputs", kept
+            kept = f"{outputs.error.message} {outputs.error.hint}" if is_earlier else outputs.error.message
+        elif outputs.is_retained:
+            kept = f"still on {attempt.provider_id}"
+        yield f"Outputs of attempt {attempt.number}" if is_earlier else "Outputs", kept
     yield "Project", task.project
     yield "Submitted", f"{_format_time(task.created_at)} by {task.actor}"
     yield "Finished", _format_time(task.finished_at)

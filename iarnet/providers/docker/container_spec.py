@@ -30,6 +30,7 @@ PORTS_LABEL = "iarnet.ports"
 VOLUMES_LABEL = "iarnet.volumes"
 FILES_LABEL = "iarnet.files"
 IMAGE_LABEL = "iarnet.image"
+WORKDIR_OUTPUTS_LABEL = "iarnet.workdir-outputs"
 DEVICES_LABEL = "iarnet.devices"
 BANDWIDTH_LABEL = "iarnet.bandwidth"
 
@@ -76,6 +77,8 @@ def instance_labels(spec: InstanceSpec) -> dict[str, str]:
         PORTS_LABEL: ",".join(_port_key(p) for p in spec.ports),
         DEVICES_LABEL: _GRANTS.dump_json(spec.devices).decode() if spec.devices else "",
         **({FILES_LABEL: "\n".join(normalize_path(file.path) for file in spec.files)} if spec.files else {}),
+        # Only a task that was built from a source has both.
+        **({WORKDIR_OUTPUTS_LABEL: "true"} if spec.task_files and spec.image_app else {}),
         **({BANDWIDTH_LABEL: str(spec.container.bandwidth_bps)} if spec.container.bandwidth_bps else {}),
     }
 

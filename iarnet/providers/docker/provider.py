@@ -369,9 +369,11 @@ class DockerProvider:
         self._staged.add(spec.name, inputs)
 
     async def export_outputs(self, name: str, offset: int = 0) -> AsyncGenerator[bytes, None]:
-        """Stream the container's output directory, as `docker cp` does."""
-        id = (await self._require_container(name))["Id"]
-        archive = self._slow_engine.stream(lambda c: task_files.open_outputs(c, id), max_buffered=4)
+        """Stream the container's outputs, as `docker cp` does."""
+        found, is_local = await self._require_container(name), self.connection.local
+        archive = self._slow_engine.stream(
+            lambda c: task_files.open_outputs(c, found, is_local=is_local), max_buffered=4
+        )
         async with aclosing(skip_prefix(archive, offset)) as tar:
             async for chunk in tar:
                 yield chunk

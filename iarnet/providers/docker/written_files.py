@@ -53,9 +53,7 @@ def scan_container(client: docker.APIClient, id: str, query: FileQuery, *, is_lo
     is_gone = container["State"]["Status"] in ("removing", "dead")
     if is_gone or (0 <= layer_bytes <= query.above_bytes and not query.include):
         return WrittenPaths(FileScan())
-    mounts = [each["Destination"] for each in container["Mounts"] or ()]
-    injected = container["Config"]["Labels"].get(FILES_LABEL, "").splitlines()
-    excluded = [*mounts, *(container["HostConfig"].get("Tmpfs") or ()), *injected]
+    mounts, excluded = _list_foreign_paths(container)
 
     def is_wanted(path: str) -> bool:
         return not (is_ignored(path, query.include) or any(is_within(path, each) for each in excluded))
@@ -68,13 +66,37 @@ def scan_container(client: docker.APIClient, id: str, query: FileQuery, *, is_lo
     return WrittenPaths(scan, paths, mounts)
 
 
-class LayerExport:
-    """A tar archive of the written paths of a stopped container and of their parents, as a `BlockingStream`."""
+def scan_directory(
+    client: docker.APIClient, container: dict[str, Any], root: str, skipped: Collection[str], *, is_local: bool
+) -> WrittenPaths:
+    """Find all that an inspected container has written below `root`, except for caches and the paths in `skipped`."""
+    mounts, excluded = _list_foreign_paths(container)
+    excluded += [each for each in skipped if not is_within(root, each)]
 
-    def __init__(self, client: docker.APIClient, id: str, written: WrittenPaths) -> None:
+    def is_wanted(path: str) -> bool:
+        if not is_within(path, root):
+            return is_within(root, path)
+        # The rules for the directories of the system do not apply to a `root` that lies in one.
+        is_cache = is_ignored(path if root == "/" else "/root" + path.removeprefix(root))
+        return not (is_cache or any(is_within(path, each) for each in excluded))
+
+    sizes = _read_layer(container, is_wanted) if is_local else None
+    if sizes is None:
+        sizes = _request_changes(client, container["Id"], is_wanted, FileQuery())
+    return WrittenPaths(FileScan(), [path for path in sizes if not is_within(root, path)], mounts)
+
+
+class LayerExport:
+    """A tar archive of the written paths of a stopped container and of their parents, as a `BlockingStream`.
+
+    Names are relative to `root`.
+    """
+
+    def __init__(self, client: docker.APIClient, id: str, written: WrittenPaths, root: str = "/") -> None:
+        self._root = root
         self._files = ContainerArchive(client, id)
         self._written = written
-        self._wanted = {*written.paths, *(each for path in written.paths for each in list_ancestors(path))}
+        self._wanted: set[str] = set()
         self._is_closed = False
 
     def __iter__(self) -> Iterator[bytes]:
@@ -97,9 +119,12 @@ class LayerExport:
         self._is_closed = True
 
     def _generate_parts(self) -> Iterator[bytes]:
-        roots = _select_roots("", self._written.paths, self._written.mounts)
-        for parent in sorted({each for root in roots for each in list_ancestors(root)}):
-            yield _encode_header(self._files.stat(parent), parent)
+        paths = self._written.paths
+        parents = {each for path in paths for each in list_ancestors(path) if not is_within(self._root, each)}
+        self._wanted = {*paths, *parents}
+        roots = _select_roots("", paths, self._written.mounts)
+        for parent in sorted(parents & {each for root in roots for each in list_ancestors(root)}):
+            yield _encode_header(self._files.stat(parent), posixpath.relpath(parent, self._root))
         missing = {*self._written.paths}
         for root in roots:
             yield from self._copy_tree(root, missing)
@@ -120,15 +145,27 @@ class LayerExport:
                     unlinked.append(path)
                 else:
                     missing.discard(_decode(path))
-                    member.linkname = target.lstrip("/") if member.islnk() else member.linkname
-                    yield _encode_header(member, path)
-                    if member.isreg() and (content := archive.extractfile(member)):
-                        while chunk := content.read(CHUNK_BYTES):
-                            yield chunk
-                        yield bytes(-member.size % tarfile.BLOCKSIZE)
+                    member.linkname = posixpath.relpath(target, self._root) if member.islnk() else member.linkname
+                    yield from copy_member(archive, member, posixpath.relpath(path, self._root))
         # Requested alone, a hard link to an ignored file comes with its content.
         for path in unlinked:
             yield from self._copy_tree(path, missing)
+
+
+def copy_member(archive: tarfile.TarFile, member: tarfile.TarInfo, name: str) -> Iterator[bytes]:
+    """Yield the header, content and padding of an archive's member under another name."""
+    yield _encode_header(member, name)
+    if member.isreg() and (content := archive.extractfile(member)):
+        while chunk := content.read(CHUNK_BYTES):
+            yield chunk
+        yield bytes(-member.size % tarfile.BLOCKSIZE)
+
+
+def _list_foreign_paths(container: dict[str, Any]) -> tuple[list[str], list[str]]:
+    """Return a container's mount points, and all paths whose content its program has not written to its layer."""
+    mounts = [each["Destination"] for each in container["Mounts"] or ()]
+    injected = container["Config"]["Labels"].get(FILES_LABEL, "").splitlines()
+    return mounts, [*mounts, *(container["HostConfig"].get("Tmpfs") or ()), *injected]
 
 
 def _read_layer(container: dict[str, Any], is_wanted: Callable[[str], bool]) -> dict[str, int | None] | None:
@@ -195,8 +232,8 @@ def _select_roots(directory: str, paths: Collection[str], mounts: Collection[str
     return [directory] if is_plain and len(roots) > _MAX_REQUESTS else roots
 
 
-def _encode_header(member: tarfile.TarInfo, path: str) -> bytes:
-    entry = tarfile.TarInfo(path.lstrip("/"))
+def _encode_header(member: tarfile.TarInfo, name: str) -> bytes:
+    entry = tarfile.TarInfo(name)
     for attribute in ("type", "size", "mode", "uid", "gid", "mtime", "linkname"):
         setattr(entry, attribute, getattr(member, attribute))
     return entry.tobuf(tarfile.GNU_FORMAT, "utf-8")

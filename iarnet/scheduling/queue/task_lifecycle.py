@@ -153,10 +153,15 @@ def adapt_error(task: Task, error: TaskError) -> TaskError:
     )
 
 
-def awaits_outputs(task: Task) -> bool:
-    """Return whether the outputs of the decided attempt are yet to be collected. Only the last attempt's are."""
+def has_new_outputs(task: Task) -> bool:
+    """Return whether the program of the decided attempt has exited, and nothing is recorded about its outputs."""
     attempt = task.attempts[-1]
-    return task.spec.outputs and attempt.exit_code is not None and attempt.outputs is None and not will_retry(task)
+    return task.spec.outputs and attempt.exit_code is not None and attempt.outputs is None
+
+
+def awaits_outputs(task: Task) -> bool:
+    """Return whether only the collection of its last attempt's outputs keeps a task from finishing."""
+    return has_new_outputs(task) and not will_retry(task)
 
 
 def will_retry(task: Task) -> bool:
@@ -178,17 +183,8 @@ def end_attempt(task: Task, now: datetime, *, is_retained: bool = False) -> Task
     if will_retry(task):
         return task.model_copy(update={"state": "queued", "message": ""})
     last = task.attempts[-1]
-    task = discard_held_outputs(task) if last.outcome == "succeeded" else task
     ended = {"state": last.outcome, "error": last.error, "exit_code": last.exit_code, "finished_at": now}
     return task.model_copy(update=ended | {"message": ""})
-
-
-def discard_held_outputs(task: Task, number: int | None = None) -> Task:
-    """Return the task without the instances and outputs that its given-up attempts hold, or that one of them does."""
-    for each in task.attempts:
-        if each.was_given_up and each.holds_outputs and number in (None, each.number):
-            task = task.update_attempt(each.number, outputs=None, is_retained=False)
-    return task
 
 
 def withdraw_attempt(task: Task, reason: str, now: datetime) -> Task:

@@ -146,12 +146,13 @@ class TaskFileRepository(Protocol):
         ...
 
     async def put_outputs(self, task_id: str, attempt: int, file_set: FileSet) -> None:
-        """Store the outputs of a task's attempt in place of any others.
+        """Store the outputs of a task's attempt.
 
-        A finished task also accepts the separate set of an attempt that was given up.
+        Unless another attempt follows, the set and its bases also become the bases of the task's own set, which is
+        the input of other tasks.
 
         Raises:
-            Conflict: The task no longer exists, or waits for a later attempt, or has one.
+            Conflict: The task no longer exists.
         """
 
     async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:

@@ -46,17 +46,21 @@ async def test_repeated_upload_renews_the_stored_one_unless_it_replaces_it(store
         await store.task_files.get(_UPLOAD, "other")
 
 
-async def test_superseded_attempt_stores_no_outputs(store: SqlStore) -> None:
-    (task,) = await store.tasks.submit(build_tasks(build_spec(outputs=True, retries=1)))
-    stale, current = (build_set(build_outputs_id(task.id), name) for name in ("stale", "current"))
+async def test_only_the_last_attempt_sets_the_result_and_its_users_keep_the_bases(store: SqlStore) -> None:
+    specs = build_spec(name="first", outputs=True, retries=1), build_spec(inputs=(TaskInput(task="first"),))
+    task, user = await store.tasks.submit(build_tasks(*specs))
+    first, second = (build_set(build_outputs_id(task.id, number), str(number)) for number in (1, 2))
     await store.tasks.update(task.id, lambda each: fail(begin(each)))
-    with pytest.raises(Conflict):
-        await store.task_files.put_outputs(task.id, 1, stale)
+    await store.task_files.put_outputs(task.id, 1, first)
+    with pytest.raises(NotFound):
+        await store.task_files.get(build_outputs_id(task.id))
     await store.tasks.update(task.id, begin)
-    await store.task_files.put_outputs(task.id, 2, current)
+    await store.task_files.put_outputs(task.id, 2, second.model_copy(update={"bases": (first.id,)}))
+    await store.task_files.put_outputs(task.id, 1, first)
+    assert (await store.task_files.get(build_outputs_id(task.id))).bases == (first.id, second.id)
+    assert (await remove_task(store, task.id), await remove_task(store, user.id)) == ([], ["1", "2"])
     with pytest.raises(Conflict):
-        await store.task_files.put_outputs(task.id, 1, stale)
-    assert await store.task_files.get(current.id) == current
+        await store.task_files.put_outputs(task.id, 1, first)
 
 
 async def test_files_are_kept_until_their_last_task_is_deleted(store: SqlStore) -> None:
@@ -68,7 +72,7 @@ async def test_files_are_kept_until_their_last_task_is_deleted(store: SqlStore) 
     first, second = await store.tasks.submit(tasks)
     assert second.dependencies == (first.id,)
     await store.tasks.update(first.id, begin)
-    await store.task_files.put_outputs(first.id, 1, build_set(build_outputs_id(first.id), "out"))
+    await store.task_files.put_outputs(first.id, 1, build_set(build_outputs_id(first.id, 1), "out"))
     assert await store.task_files.delete_unused(_LATER) == []
     assert await remove_task(store, first.id) == ["in"]
     assert await remove_task(store, second.id) == ["out"]

@@ -79,6 +79,24 @@ def test_files_pass_through_an_array_to_a_dependent_task(node: NodeProcess) -> N
     assert download(node, first).status_code == 404
 
 
+@pytest.mark.slow
+def test_outputs_of_all_attempts_are_merged(node: NodeProcess, tmp_path: Path) -> None:
+    script = """
+    echo $IARNET_TASK_ATTEMPT > last
+    if [ $IARNET_TASK_ATTEMPT = 1 ]; then echo 1 > best; mkdir -p log/a; touch log/a/b; exit 1; fi
+    echo 2 > log
+    """
+    (id,) = submit(node, describe_writer(script, retries=1))
+    assert wait_for_end(node, id)["attempts"][1]["outputs"]["file_count"] == 3
+    assert unpack_files(download(node, id).content) == {"best": b"1\n", "last": b"2\n", "log": b"2\n"}
+    assert not has_container(node, id)
+    node.ok("tasks", "download", id, "--attempt", "1", "--output", str(tmp_path))
+    assert (tmp_path / "last").read_text() == "1\n"
+    words = ("--input-from", id, "--output", str(tmp_path), IMAGE, "sh", "-c", "cat $IARNET_INPUT_DIR/*")
+    ran = node.ok("run", "-m", "32Mi", *words)
+    assert (ran.out.split(), "no files in $IARNET_OUTPUT_DIR" in ran.err) == (["1", "2", "2"], True)
+
+
 def test_unusable_inputs_are_refused_at_once(node: NodeProcess) -> None:
     assert upload(node, pack_files(dict.fromkeys(map(str, range(51)), b"")), "type=directory").status_code == 413
     assert upload(node, pack_files({"../outside": b"x"}), "type=directory").status_code == 400

@@ -60,6 +60,31 @@ def test_unchanged_directory_is_not_built_again(node: NodeProcess, tmp_path: Pat
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("copy", ["", "COPY . /\n"])
+def test_written_files_are_outputs_and_only_those_stay_out_of_uploads(
+    node: NodeProcess, tmp_path: Path, copy: str
+) -> None:
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\n{copy}")
+    (tmp_path / "notes").write_text(node.name)
+    (output := tmp_path / "src").mkdir()
+    (output / "code.py").touch()
+    script = """
+    ls -A src; mkdir runs __pycache__; echo model > runs/model.txt; ln runs/model.txt runs/link; echo b > notes
+    touch __pycache__/a.pyc /tmp/scratch; echo lost > both; echo kept > $IARNET_OUTPUT_DIR/both
+    """
+    for _ in range(2):
+        assert node.ok("run", "--output", str(output), str(tmp_path), "sh", "-c", script).out == "code.py\n"
+    found = {str(each.relative_to(output)): each.read_text() for each in output.rglob("[!.]*") if each.is_file()}
+    assert found == {
+        "code.py": "",
+        "both": "kept\n",
+        "notes": "b\n",
+        "runs/model.txt": "model\n",
+        "runs/link": "model\n",
+    }
+
+
+@pytest.mark.slow
 def test_directory_runs_and_only_changes_are_built(node: NodeProcess, tmp_path: Path) -> None:
     code = repository(tmp_path / "exp", requirements_DOT_txt="six\n", train_DOT_py=_TRAIN, _DOT_gitignore=".env\n")
     # A new commit for each run of the test, because the engine may have the image of an earlier one.

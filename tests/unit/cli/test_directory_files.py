@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.cli.directory_files import list_directory_files, mark_output_directory, read_link
+from iarnet.cli.directory_files import list_directory_files, mark_output_directory, read_link, record_outputs
 
 
 def write(root: Path, files: dict[str, str]) -> None:
@@ -67,11 +67,15 @@ def test_patterns_mean_the_same_as_in_git(tmp_path: Path, patterns: str) -> None
     assert found == subprocess.check_output(listing, cwd=tmp_path, text=True).split()
 
 
-def test_outputs_of_tasks_are_ignored_unless_they_are_asked_for(tmp_path: Path) -> None:
-    write(tmp_path, {"exp/train.py": "", "exp/runs/a/model": ""})
+def test_downloaded_outputs_are_ignored_unless_they_are_asked_for(tmp_path: Path) -> None:
+    write(tmp_path, {"exp/train.py": "", "exp/runs/a/code.py": "", "exp/runs/a/replaced.py": ""})
     root = tmp_path / "exp"
     for directory in (root / "runs" / "a", root, tmp_path / "elsewhere"):
         mark_output_directory(directory, root)
-    assert (list_directory_files(root, {}).ignored, (tmp_path / "elsewhere").exists()) == (["runs/a/"], False)
+        record_outputs(directory, [directory / "model", directory / "replaced.py"])
+    write(root, {"runs/a/model": "", "runs/a/later.py": ""})
+    assert list_directory_files(root, {}).ignored == ["runs/a/.iarnet-outputs", "runs/a/model"]
+    assert not (tmp_path / "elsewhere").exists()
+    assert "model" in [file.path for file in list_directory_files(root / "runs" / "a", {}).files]
     write(root, {".iarnetignore": "!runs/a/"})
     assert "runs/a/model" in [file.path for file in list_directory_files(root, {}).files]
