@@ -535,6 +535,7 @@ async def main() -> None:
         source = repository(Path(directory) / "orchard", iarnet_DOT_yaml=APP.format(command=GOOD))
         replacements = {
             directory: "/srv/example",
+            "/tmp/.ollama": "/srv/example/.ollama",
             running.docker_url: "unix:///var/run/docker.sock",
             socket.gethostname(): "example",
             running.name: "example",
