@@ -256,7 +256,10 @@ export function ContainerFields({ state }: { state: FormState }) {
   const t = useT();
   const { entrypoint, workingDir, user, volumes, models } = state.form;
   return (
-    <FieldGroup title={t("form.containerOptions")} startOpen={!!(entrypoint || workingDir || user || volumes || models)}>
+    <FieldGroup
+      title={t("form.containerOptions")}
+      startOpen={!!(entrypoint || workingDir || user || volumes || models)}
+    >
       <div className="grid gap-4 sm:grid-cols-3">
         <TextField state={state} name="entrypoint" />
         <TextField state={state} name="workingDir" />
