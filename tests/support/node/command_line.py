@@ -39,7 +39,7 @@ def run_cli(
     words: Sequence[str], environment: dict[str, str], directory: Path, timeout_s: float, netns: str = ""
 ) -> CommandResult:
     """Run one command without standard input, optionally in a network namespace, and kill it after `timeout_s`."""
-    server = _start_fork_server()
+    server = start_fork_server()
     assert server.stdin
     assert server.stdout
     with TemporaryDirectory(prefix="iarnet-output-") as folder:
@@ -57,7 +57,7 @@ def run_cli(
 
 
 @cache
-def _start_fork_server() -> "subprocess.Popen[str]":
-    """Start the fork server. It exits when our end of its standard input closes."""
+def start_fork_server() -> "subprocess.Popen[str]":
+    """Start the fork server in the calling thread's network namespace. It exits when its standard input closes."""
     program = Path(__file__).with_name("cli_fork_server.py")
     return subprocess.Popen([sys.executable, "-P", program], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)

@@ -12,7 +12,7 @@ import httpx
 
 from tests.conftest import skip_missing
 from tests.support.node import node_fork
-from tests.support.node.command_line import CommandResult, run_cli
+from tests.support.node.command_line import CommandResult, run_cli, start_fork_server
 from tests.support.node.harness import HTTP, NodeProcess, Process
 from tools.cluster.hosts import Host, Internet, enter_namespace
 
@@ -26,6 +26,7 @@ def create_internet() -> Iterator[Internet]:
         skip_missing("permission to create network namespaces (root)")
     if not all(map(shutil.which, ("ip", "iptables", "sysctl"))):
         skip_missing("iproute2, iptables or procps")
+    start_fork_server()  # if it were first needed on a host, it would end with that host
     with ExitStack() as stack:
         try:
             internet = Internet(stack)
