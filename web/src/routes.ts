@@ -9,6 +9,7 @@ export const pages: RouteObject[] = [
   { path: "apps", lazy: page(() => import("./features/apps/AppsPage")) },
   { path: "resources", lazy: page(() => import("./features/resources/ResourcesPage")) },
   { path: "resources/:name", lazy: page(() => import("./features/resources/ResourcePage")) },
+  { path: "models", lazy: page(() => import("./features/models/ModelsPage")) },
   { path: "volumes", lazy: page(() => import("./features/app/VolumesPage")) },
   { path: "services", lazy: page(() => import("./features/services/ServicesPage")) },
   { path: "alerts", lazy: page(() => import("./features/alerts/AlertsPage")) },

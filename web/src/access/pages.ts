@@ -12,6 +12,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/apps/:app/code", "code.read"],
   ["/apps/*", "app.read"],
   ["/resources/*", "resource.read"],
+  ["/models", "node.read"],
   ["/services", "service.read"],
   ["/backups/*", "backup.read"],
   ["/volumes", "volume.read"],

@@ -8,9 +8,14 @@ export interface ServerEvent<T> {
   data: T;
 }
 
+/** The event for `data: [DONE]`, with which OpenAI's API ends a stream. Its data is null. */
+export const END_OF_STREAM = "end-of-stream";
+
 interface StreamOptions {
   signal: AbortSignal;
   query?: Query;
+  /** Send this as JSON, with POST. */
+  body?: unknown;
   lastEventId?: string;
   onOpen?: () => void;
 }
@@ -21,11 +26,16 @@ interface StreamOptions {
  * @throws ApiError if the request fails, the connection breaks, or the node sends an `error` event.
  */
 export async function* streamEvents<T>(path: string, options: StreamOptions): AsyncGenerator<ServerEvent<T>> {
-  const { signal, query, lastEventId, onOpen } = options;
+  const { signal, query, body, lastEventId, onOpen } = options;
   const headers = { Accept: "text/event-stream", ...(lastEventId ? { "Last-Event-ID": lastEventId } : {}) };
+  const post = body !== undefined && {
+    method: "POST",
+    headers: { ...headers, "Content-Type": "application/json" },
+    body: JSON.stringify(body),
+  };
   let reader: ReadableStreamDefaultReader<string> | undefined;
   try {
-    const response = await fetchWithToken(withQuery(path, query), { headers, signal });
+    const response = await fetchWithToken(withQuery(path, query), { headers, signal, ...post });
     reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     onOpen?.();
     let rest = "";
@@ -58,6 +68,7 @@ export function parseEvents<T>(text: string): { events: ServerEvent<T>[]; rest: 
     const field = (name: string) =>
       lines.filter((line) => line.startsWith(`${name}:`)).map((line) => line.slice(name.length + 1).replace(/^ /, ""));
     const data = field("data").join("\n");
+    if (data === "[DONE]") return [{ event: END_OF_STREAM, id: undefined, data: null as T }];
     return data ? [{ event: field("event")[0] ?? "message", id: field("id")[0], data: JSON.parse(data) as T }] : [];
   });
   return { events, rest };

@@ -11,7 +11,7 @@ import { Spinner } from "./States";
 import { toast } from "./toast";
 
 /** What a page is about: a list, or the application or resource with a name. */
-type Topic = "resources" | "backups" | `name:${string}`;
+type Topic = "resources" | "models" | "backups" | `name:${string}`;
 
 /** A started run, and what to say while it runs, once it has succeeded, and if it fails. */
 interface TrackedRun {

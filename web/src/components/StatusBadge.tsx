@@ -52,6 +52,8 @@ const TONES = {
   unbinding: "progress",
   cordoned: "warning",
   starting: "progress",
+  failing: "danger",
+  untrusted: "warning",
   progressing: "progress",
   "awaiting-approval": "warning",
   switched: "info",
@@ -71,7 +73,7 @@ const DOT_COLORS: Record<Tone, string> = {
   info: "bg-info",
 };
 
-/** A state of an application, component, deployment, instance, provider, peer, volume, resource, service, backup or move. */
+/** A state of an application, component, deployment, instance, provider, peer, volume, resource, service, replica, backup or move. */
 export type Status = keyof typeof TONES;
 
 /** Return the color in which a state is shown. */

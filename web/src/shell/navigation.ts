@@ -38,6 +38,7 @@ const SECTIONS: readonly Section[] = [
     icon: Database,
     pages: [
       { name: "resources", to: "/resources" },
+      { name: "models", to: "/models" },
       { name: "volumes", to: "/volumes" },
       { name: "backups", to: "/backups" },
     ],

@@ -68,6 +68,8 @@ export const en = {
     unbinding: "Unbinding",
     cordoned: "Cordoned",
     starting: "Starting",
+    failing: "Failing",
+    untrusted: "Untrusted",
     progressing: "Progressing",
     "awaiting-approval": "Awaiting approval",
     switched: "Switched",

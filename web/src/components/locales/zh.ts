@@ -71,6 +71,8 @@ export const zh: Translation<typeof en> = {
     unbinding: "解绑中",
     cordoned: "已封锁",
     starting: "启动中",
+    failing: "故障",
+    untrusted: "未受信任",
     progressing: "进行中",
     "awaiting-approval": "等待批准",
     switched: "已切换",

@@ -3,10 +3,11 @@ import { useState } from "react";
 import { useCan } from "@/access";
 import { api, unwrap } from "@/api/client";
 import { Alert, Checkbox, ConfirmDialog, Field, Input, Select, useTrackRun } from "@/components";
+import { modelsQuery } from "@/features/models/queries";
 import { NameChoice } from "@/features/scheduling/MemberChoice";
 import { option, repeat } from "@/features/tasks/commands";
 import { useT } from "./locales";
-import { appsQuery, type Binding, resourcesQuery, useResourceType } from "./queries";
+import { appsQuery, type Binding, isModelServer, resourcesQuery, useResourceType } from "./queries";
 
 /** The application or the resource whose page shows the bindings. */
 export interface BindingOwner {
@@ -16,9 +17,12 @@ export interface BindingOwner {
 }
 
 const NO_OPTIONS = { components: [] as string[], prefix: "", replaces: "", data: "", path: "", isReadOnly: false };
+/** Marks a model among the choices, because it may have the name of a resource. */
+const MODEL_PREFIX = "model:";
+const MODEL_VARIABLES = ["OPENAI_BASE_URL", "OPENAI_API_KEY", "OPENAI_MODEL"];
 const REPLACEABLE_KINDS: readonly string[] = ["database", "cache", "queue"];
 
-/** Ask for the other side of a binding and for its options, and bind the resource. */
+/** Ask for the other side of a binding and for its options, and bind the resource or the model. */
 export function BindDialog({ owner, onClose }: { owner: BindingOwner; onClose: () => void }) {
   const can = useCan();
   const t = useT();
@@ -28,19 +32,26 @@ export function BindDialog({ owner, onClose }: { owner: BindingOwner; onClose: (
   const change = (changes: Partial<typeof form>) => setForm({ ...form, ...changes });
   const apps = (useQuery(appsQuery).data ?? []).filter(({ project }) => project === owner.project);
   const resources = (useQuery(resourcesQuery).data ?? []).filter(
-    ({ project, kind, status }) => project === owner.project && kind !== "capacity" && status !== "deleting",
+    (each) =>
+      each.project === owner.project && each.kind !== "capacity" && each.status !== "deleting" && !isModelServer(each),
   );
-  const names = owner.side === "app" ? { app: owner.name, resource: other } : { app: other, resource: owner.name };
-  const resource = resources.find(({ id }) => id === names.resource);
+  const offersModels = owner.side === "app" && can("model.call", owner.project);
+  const models = useQuery({ ...modelsQuery, enabled: offersModels }).data?.models ?? [];
+  const model = other.startsWith(MODEL_PREFIX) ? other.slice(MODEL_PREFIX.length) : undefined;
+  const names =
+    owner.side === "app" ? { app: owner.name, resource: model ?? other } : { app: other, resource: owner.name };
+  const resource = model ? undefined : resources.find(({ id }) => id === names.resource);
   const components = apps.find(({ name }) => name === names.app)?.components ?? [];
   const type = useResourceType(resource);
   const choices =
     owner.side === "app"
       ? resources.filter(({ bound_apps }) => !bound_apps.includes(owner.name)).map(({ id }) => id)
       : apps.map(({ name }) => name).filter((name) => !resource?.bound_apps.includes(name));
-  const replaceable = type?.is_mounted ? [] : components.filter(({ kind }) => REPLACEABLE_KINDS.includes(kind));
+  const variables = model ? MODEL_VARIABLES : type?.variables;
+  const replaceable =
+    model || type?.is_mounted ? [] : components.filter(({ kind }) => REPLACEABLE_KINDS.includes(kind));
   const body = {
-    resource: names.resource,
+    ...(model ? { model } : { resource: names.resource }),
     components: form.components,
     prefix: form.prefix,
     replaces: form.replaces || undefined,
@@ -93,6 +104,15 @@ export function BindDialog({ owner, onClose }: { owner: BindingOwner; onClose: (
           {choices.map((name) => (
             <option key={name}>{name}</option>
           ))}
+          {offersModels && models.length > 0 && (
+            <optgroup label={t("models")}>
+              {models.map(({ name }) => (
+                <option key={name} value={MODEL_PREFIX + name}>
+                  {name}
+                </option>
+              ))}
+            </optgroup>
+          )}
         </Select>
       </Field>
       {other && (
@@ -106,7 +126,7 @@ export function BindDialog({ owner, onClose }: { owner: BindingOwner; onClose: (
               onChange={(selected) => change({ components: selected })}
             />
           )}
-          <Field label={t("bind.prefix")} hint={type?.variables.map((name) => form.prefix + name).join(", ")}>
+          <Field label={t("bind.prefix")} hint={variables?.map((name) => form.prefix + name).join(", ")}>
             <Input
               pattern="[A-Za-z_][A-Za-z0-9_]*"
               maxLength={64}

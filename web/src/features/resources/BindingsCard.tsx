@@ -17,6 +17,7 @@ import {
   Td,
   Th,
 } from "@/components";
+import { getModelPath } from "@/features/models/queries";
 import { BindDialog, type BindingOwner, UnbindDialog } from "./BindingDialogs";
 import { useT } from "./locales";
 import { type Binding, bindingsQuery } from "./queries";
@@ -88,7 +89,7 @@ export function BindingsCard({ owner }: { owner: BindingOwner }) {
 function BindingRow(props: { binding: Binding; side: BindingOwner["side"]; onUnbind?: () => void }) {
   const t = useT();
   const { app, resource, model, state, message, components, variables, replaces, path, read_only } = props.binding;
-  const bound: [string, string] = model ? [model, "/models"] : [resource, `/resources/${resource}`];
+  const bound: [string, string] = model ? [model, getModelPath(model)] : [resource, `/resources/${resource}`];
   const [name, to] = props.side === "app" ? bound : [app, `/apps/${app}/data`];
   const details = [replaces && t("replaces", { name: replaces }), path, read_only && t("readOnly")];
   return (

@@ -4,7 +4,7 @@ import { Can } from "@/access";
 import { api, unwrap } from "@/api/client";
 import { Alert, Checkbox, ConfirmDialog, toast, useTrackRun } from "@/components";
 import { useT } from "./locales";
-import { type Resource, type ResourceType, selectResource, useResourceType } from "./queries";
+import { isModelServer, type Resource, type ResourceType, selectResource, useResourceType } from "./queries";
 import { SettingFields } from "./SettingFields";
 import { formatSetOptions, getInitialValues, selectChanges } from "./settings";
 
@@ -82,14 +82,17 @@ export function RotateDialog({ resource: { id: name, bound_apps }, onClose }: Re
   );
 }
 
-/** Confirm that a resource is deleted, by default without its data. */
-export function DeleteResourceDialog({ resource, onClose }: ResourceDialogProps) {
+/** Confirm that a resource is deleted, by default without its data, and then open the list at `listPath`. */
+export function DeleteResourceDialog(props: ResourceDialogProps & { listPath?: string }) {
+  const { resource, listPath = "/resources", onClose } = props;
   const t = useT();
   const track = useTrackRun();
   const navigate = useNavigate();
   const hasData = useResourceType(resource)?.has_data;
   const { id: name, kind, bound_apps } = resource;
   const [deletesData, setDeletesData] = useState(false);
+  const isServer = isModelServer(resource);
+  const effect = isServer ? (resource.model ? "model" : "attached") : kind;
   async function remove() {
     const params = { path: { resource: name }, query: { keep_data: !deletesData } };
     const { run } = await unwrap(api.DELETE("/api/v1/resources/{resource}", { params }));
@@ -97,13 +100,13 @@ export function DeleteResourceDialog({ resource, onClose }: ResourceDialogProps)
       track({
         run,
         goal: `delete ${name}`,
-        topics: ["resources", `name:${name}`],
+        topics: ["resources", `name:${name}`, ...(isServer ? ["models" as const] : [])],
         pending: t("delete.pending", { name }),
         done: t("delete.done", { name }),
         failed: t("delete.failed", { name }),
       });
     else toast.success(t("delete.done", { name }));
-    await navigate("/resources");
+    await navigate(listPath);
   }
   return (
     <ConfirmDialog
@@ -111,18 +114,18 @@ export function DeleteResourceDialog({ resource, onClose }: ResourceDialogProps)
       destructive
       onOpenChange={onClose}
       title={t("delete.title", { name })}
-      description={t(deletesData ? "delete.dataEffect" : `delete.effects.${kind}`)}
+      description={t(deletesData ? "delete.dataEffect" : `delete.effects.${effect}`)}
       confirmLabel={t("delete.label")}
       confirmText={deletesData ? name : undefined}
       disabled={bound_apps.length > 0}
-      cli={["resources", "rm", name, deletesData && "--delete-data"]}
+      cli={[isServer ? "models" : "resources", "rm", name, deletesData && "--delete-data"]}
       onConfirm={remove}
     >
       {bound_apps.length > 0 ? (
         <Alert tone="warning" title={t("delete.bound", { names: bound_apps.join(", ") })} />
       ) : (
         hasData && (
-          <Can action="volume.delete">
+          <Can action="volume.delete" project={resource.project}>
             <Checkbox label={t("delete.data")} checked={deletesData} onCheckedChange={setDeletesData} />
           </Can>
         )

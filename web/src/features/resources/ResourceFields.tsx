@@ -13,13 +13,24 @@ interface FieldProps {
   onChange: (value: string) => void;
 }
 
+interface NameFieldProps extends FieldProps {
+  label?: string;
+  hint?: string;
+  optional?: boolean;
+}
+
 /** Ask for a name that is a DNS label. */
-export function NameField({ label, hint, value, onChange }: FieldProps & { label?: string; hint?: string }) {
+export function NameField({ label, hint, optional, value, onChange }: NameFieldProps) {
   const t = useT();
   const taskT = useTaskT();
   return (
     <Field label={label ?? t("name")} hint={hint} error={value && !isValidName(value) && taskT("errors.name")}>
-      <Input required autoCapitalize="none" value={value} onChange={(event) => onChange(event.target.value.trim())} />
+      <Input
+        required={!optional}
+        autoCapitalize="none"
+        value={value}
+        onChange={(event) => onChange(event.target.value.trim())}
+      />
     </Field>
   );
 }

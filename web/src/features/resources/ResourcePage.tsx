@@ -22,12 +22,13 @@ import {
 } from "@/components";
 import { BackupsCard } from "@/features/backups/BackupsCard";
 import { MissingBackups } from "@/features/backups/MissingBackups";
+import { getModelPath } from "@/features/models/queries";
 import { useQueryParam } from "@/lib/hooks";
 import { BindingsCard } from "./BindingsCard";
 import { DeleteResourceDialog, RotateDialog, SettingsDialog } from "./ChangeDialogs";
 import { ConnectionCard } from "./ConnectionCard";
 import { useT } from "./locales";
-import { type Resource, resourceQuery, useResourceType } from "./queries";
+import { isModelServer, type Resource, resourceQuery, useResourceType } from "./queries";
 
 /** Show a managed resource with its settings, bindings and backups. */
 export default function ResourcePage() {
@@ -67,22 +68,26 @@ function ResourceDetails({ resource }: { resource: Resource }) {
       <ProjectBadge project={project} />
     </>
   );
+  const isServer = isModelServer(resource);
+  // Weights can be downloaded again.
+  const needsBackups = type?.has_data && !isServer;
+  const description = isServer ? t("modelServer") : kind === "external" ? t("register.effect") : type?.description;
   const isFaulty = status === "failed" || status === "unhealthy";
   return (
     <>
       <PageHeader
         title={id}
         badge={badges}
-        description={kind === "external" ? t("register.effect") : type && <InlineCode text={type.description} />}
+        description={description && <InlineCode text={description} />}
         actions={<ResourceActions resource={resource} />}
       />
       <RunNotices topic={`name:${id}`} />
       {message && <Alert tone={isFaulty ? "danger" : "info"} title={<InlineCode text={message} />} />}
       {resource.is_configured && <Alert title={<InlineCode text={t("configured")} />} />}
-      {type?.has_data && ["ready", "unhealthy", "stopped"].includes(status) && (
+      {needsBackups && ["ready", "unhealthy", "stopped"].includes(status) && (
         <MissingBackups app={id} version={status} />
       )}
-      {kind === "template" && type && !type.is_mounted && (
+      {kind === "template" && type && !type.is_mounted && !isServer && (
         // The key discards revealed details when a rotation or a binding makes them obsolete.
         <ConnectionCard key={[status, ...resource.bound_apps].join()} resource={resource} />
       )}
@@ -97,8 +102,8 @@ function ResourceDetails({ resource }: { resource: Resource }) {
           </Card>
         )}
       </div>
-      {kind !== "capacity" && <BindingsCard owner={{ side: "resource", name: id, project }} />}
-      {type?.has_data && (
+      {kind !== "capacity" && !isServer && <BindingsCard owner={{ side: "resource", name: id, project }} />}
+      {needsBackups && (
         <Can action="backup.read">
           <BackupsCard app={id} />
         </Can>
@@ -117,7 +122,8 @@ function ResourceActions({ resource }: { resource: Resource }) {
   const props = { resource, onClose: () => setDialog(undefined) };
   const { id, kind, status, provider_id } = resource;
   const isDeployed = kind === "template" && !!provider_id;
-  const isConfigurable = kind === "template" || (kind === "plugin" && can("node.attach_resources"));
+  const isLocked = isModelServer(resource) && !can("model.manage");
+  const isConfigurable = (kind === "template" && !isLocked) || (kind === "plugin" && can("node.attach_resources"));
   const isChanging = status === "deploying" || status === "restoring" || status === "deleting";
   return (
     <>
@@ -149,7 +155,7 @@ function ResourceActions({ resource }: { resource: Resource }) {
           </Link>
         </Button>
       )}
-      {!resource.is_configured && can("resource.delete") && (
+      {!resource.is_configured && !isLocked && can("resource.delete") && (
         <Button className="text-danger" onClick={() => setDialog("delete")}>
           <Trash2 />
           {t("delete.label")}
@@ -174,6 +180,10 @@ function FactsCard({ resource }: { resource: Resource }) {
   );
   const items = [
     { label: t("type"), value: resource.type },
+    {
+      label: t("model"),
+      value: isModelServer(resource) && link(getModelPath(resource.model), resource.model || t("models")),
+    },
     { label: "URL", value: url && <code className="text-xs">{url}</code> },
     {
       label: t("provider"),

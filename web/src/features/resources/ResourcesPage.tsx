@@ -78,7 +78,7 @@ function ResourceTable({ resources }: { resources: readonly Resource[] }) {
         </tr>
       </thead>
       <tbody>
-        {resources.map(({ id, project, type, kind, status, message, url, provider_id, bound_apps }) => (
+        {resources.map(({ id, project, type, model, kind, status, message, url, provider_id, bound_apps }) => (
           <tr key={id} data-resource={id}>
             <Td>
               <Link to={`/resources/${id}`} className="font-medium hover:underline">
@@ -89,6 +89,7 @@ function ResourceTable({ resources }: { resources: readonly Resource[] }) {
             <Td>
               {type}
               {kind === "external" && <Badge className="ml-2">{t("external")}</Badge>}
+              {model && <p className="text-xs text-muted wrap-anywhere">{model}</p>}
             </Td>
             <Td>
               <StatusBadge status={status} />

@@ -7,6 +7,9 @@ export type Resource = Schemas["ManagedResourceView"];
 export type ResourceType = Schemas["ResourceTypeView"];
 export type Binding = Schemas["BindingStatus"];
 
+/** The type of an attached model server. */
+export const ATTACHED_SERVER_TYPE = "openai";
+
 /** All managed resources. */
 export const resourcesQuery = queryOptions({
   queryKey: ["resources", "list"],
@@ -69,6 +72,11 @@ export function useDataOwners() {
       ];
     },
   });
+}
+
+/** Return whether a resource serves AI models. Changing or deleting it also needs `model.manage`. */
+export function isModelServer({ model, type }: Resource): boolean {
+  return !!model || type === ATTACHED_SERVER_TYPE;
 }
 
 /** Return the request options that select a resource. */

@@ -7,6 +7,7 @@ export const en = {
     overview: "Overview",
     apps: "Applications",
     resources: "Databases and stores",
+    models: "Models",
     services: "Services",
     alerts: "Alerts",
     backups: "Backups",

@@ -10,6 +10,7 @@ export const zh: Translation<typeof en> = {
     overview: "概览",
     apps: "应用管理",
     resources: "数据库与存储",
+    models: "模型",
     services: "服务",
     alerts: "告警",
     backups: "备份",

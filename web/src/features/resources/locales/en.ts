@@ -26,6 +26,9 @@ export const en = {
   showServer: "Instance, metrics and events",
   createdBy: "Created by",
   created: "Created",
+  model: "Model",
+  models: "Models",
+  modelServer: "A model server. Clients call it through the node’s endpoint for models.",
   logs: "Logs",
   move: "Move",
   configured: "The node’s configuration declares this resource, in `resources.databases` or `resources.storage`.",
@@ -90,6 +93,8 @@ export const en = {
     effects: {
       template: "Its server is removed. Its data and its backups are kept.",
       external: "Its URL and password are forgotten. The database or store itself is not touched.",
+      model: "Its server is removed. The weights are kept for the next one.",
+      attached: "All its models are removed from the network. The server itself keeps running.",
       capacity: "Its allocation is released.",
       plugin: "The resource is removed, and its data is kept.",
     },

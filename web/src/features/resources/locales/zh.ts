@@ -29,6 +29,9 @@ export const zh: Translation<typeof en> = {
   showServer: "实例、指标和事件",
   createdBy: "创建者",
   created: "创建时间",
+  model: "模型",
+  models: "模型",
+  modelServer: "模型服务器。客户端通过节点的模型端点调用它。",
   logs: "日志",
   move: "迁移",
   configured: "此托管资源由节点配置中的 `resources.databases` 或 `resources.storage` 声明。",
@@ -93,6 +96,8 @@ export const zh: Translation<typeof en> = {
     effects: {
       template: "其服务器将被移除，数据和备份会保留。",
       external: "将删除其 URL 和密码，数据库或存储本身不受影响。",
+      model: "其服务器将被移除，权重会保留供下次使用。",
+      attached: "它的所有模型将从网络中移除，服务器本身会继续运行。",
       capacity: "其资源分配将被释放。",
       plugin: "该托管资源将被移除，数据会保留。",
     },

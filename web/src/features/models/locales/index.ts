@@ -1,0 +1,5 @@
+import { defineMessages } from "@/i18n";
+import { en } from "./en";
+import { zh } from "./zh";
+
+export const useT = defineMessages("models", en, zh);
