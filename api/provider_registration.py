@@ -8,12 +8,14 @@ from api.context import ApiContext
 from api.credentials import assign_credentials
 from api.schemas.providers import ConnectionTest, ProviderChanges
 from api.views.connection_tests import describe_failed_inspection, describe_inspection
+from api.views.drains import describe_own_files
 from api.views.resources import get_resource
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, ProviderRefused, ProviderUnavailable
 from iarnet.models.access import Principal, Resource
 from iarnet.models.credential import CredentialScope
 from iarnet.models.provider import MACHINE_POOL_LABEL, ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.providers.cloud.machines import list_lasting_volumes
+from iarnet.store.named_volumes import list_absent_owners
 
 _CREDENTIAL_KEYS = ("kubeconfig", "client_key", "ssh_key", "token", "password")
 
@@ -83,9 +85,12 @@ async def unregister_provider(context: ApiContext, provider_id: str) -> None:
     """Remove a provider, and the credentials that were stored with it.
 
     Raises:
-        Conflict: It is a pool's machine with a volume, which nobody could reach without its credentials.
+        Conflict: It has the files of a claim or a task. Or it is a pool's machine with a volume, which nobody could
+            reach without its credentials.
     """
     registered = [r for r in await context.store.providers.list_registrations() if r.id == provider_id]
+    if registered:
+        await _require_no_own_files(context, provider_id)
     is_machine = any(MACHINE_POOL_LABEL in each.labels for each in registered)
     if is_machine and (volumes := await list_lasting_volumes(context.store, provider_id)):
         raise Conflict(
@@ -99,6 +104,19 @@ async def unregister_provider(context: ApiContext, provider_id: str) -> None:
         for name in registration.secrets.values():
             if name.startswith(f"{registration.secret_prefix}/"):
                 await context.secrets.delete(name)
+
+
+async def _require_no_own_files(context: ApiContext, provider_id: str) -> None:
+    """Raise `Conflict` for files that can still be saved, and for a home directory without which a claim waits."""
+    states = await context.store.providers.list_states()
+    is_reachable = any(state.info.id == provider_id and state.status != "unreachable" for state in states)
+    for task in (await list_absent_owners(context.store, provider_id)).values():
+        hint = describe_own_files(task, provider_id).hint
+        if not is_reachable:
+            hint = f"Restore the provider, or give the files up with `iarnet claims rm {task.id}`."
+        if is_reachable or (task.claim and task.own_volume and not task.own_volume.checkpoints):
+            files = "home directory of claim" if task.claim else "checkpoints of task"
+            raise Conflict(f"Provider {provider_id} holds the {files} {task.id}.", where=provider_id, hint=hint)
 
 
 def _authorize_service_account(principal: Principal, request: ProviderRegistration) -> None:

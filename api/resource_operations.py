@@ -9,7 +9,7 @@ from api.schemas.resources import CreateResourceBody, ResourceAccepted, UpdateRe
 from api.views.managed_resources import load_resource_views
 from iarnet.data.resources.capacity import hold_capacity, release_capacity
 from iarnet.data.resources.changes import check_deletion, plan_deployment
-from iarnet.data.resources.creation import build_resource, create_resource
+from iarnet.data.resources.creation import build_resource, create_resource, require_quota_for
 from iarnet.data.resources.external import (
     apply_url,
     forget_resource,
@@ -18,7 +18,7 @@ from iarnet.data.resources.external import (
     store_password,
 )
 from iarnet.data.resources.monitor import ResourceMonitor
-from iarnet.errors import ChangeInProgress, Conflict, InvalidInput
+from iarnet.errors import ChangeInProgress, Conflict, InvalidInput, QuotaExceeded
 from iarnet.models.access import Action, Resource
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.project import ProjectFilter
@@ -43,6 +43,7 @@ class ResourceOperations:
             InvalidInput: The type or a setting is unknown, or a field does not apply to the type.
             InvalidUrl: The URL is malformed, or has a forbidden address.
             AlreadyExists: The name is taken.
+            QuotaExceeded: The project's quota does not admit it.
         """
         context = self.context
         resource = build_resource(
@@ -68,8 +69,9 @@ class ResourceOperations:
         await create_resource(context.store, resource, reuse_data=body.reuse_data, take_from=self._take_from)
         request = DeployResourceRequest(resource=body.id)
         try:
+            await require_quota_for(context.store, resource)  # the ledger finds the project by the stored name
             run = await self.starter.start_locked("DeployResource", request, body.id, "deploy")
-        except ChangeInProgress:
+        except (ChangeInProgress, QuotaExceeded):
             await context.store.resources.delete(body.id)
             raise
         return await self._describe(resource, run)

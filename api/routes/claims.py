@@ -9,12 +9,12 @@ from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.model_bindings import require_known_models
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
-from api.routes.tasks import TasksDep, authorize_specs
+from api.routes.tasks import TasksDep, authorize_removal, authorize_specs
 from api.secret_scope import SecretScopeDep
 from api.validation.git_sources import resolve_task_source
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken, QuotaExceeded
 from iarnet.models.base import Value
-from iarnet.models.claim import Claim, ClaimSubmission
+from iarnet.models.claim import Claim, ClaimChanges, ClaimSubmission
 from iarnet.models.task import TaskId
 from iarnet.tasks.claims import ClaimService
 
@@ -116,14 +116,16 @@ async def stop_claim(claim_id: TaskId, claims: ClaimsDep) -> Claim:
     operation_id="startClaim",
     summary="Start a claim again",
     status_code=202,
-    responses=error_responses(NotFound, Conflict, InsufficientCapacity),
+    responses=error_responses(NotFound, Conflict, InsufficientCapacity, QuotaExceeded),
     dependencies=[*_MANAGE, require("task.run", "task")],
 )
-async def start_claim(claim_id: TaskId, claims: ClaimsDep, principal: PrincipalDep) -> Claim:
+async def start_claim(
+    claim_id: TaskId, claims: ClaimsDep, principal: PrincipalDep, body: ClaimChanges | None = None
+) -> Claim:
     """Queue a stopped or failed claim, with a new TTL. One that waits or runs is unchanged; while it stops: 409."""
     claim = await claims.get(claim_id)
     authorize_specs(principal, [claim.spec.container], claim.project)
-    return await claims.start(claim_id)
+    return await claims.start(claim_id, body.storage_bytes if body else None)
 
 
 @router.delete(
@@ -134,6 +136,10 @@ async def start_claim(claim_id: TaskId, claims: ClaimsDep, principal: PrincipalD
     responses=error_responses(NotFound, Conflict),
     dependencies=_MANAGE,
 )
-async def remove_claim(claim_id: TaskId, claims: ClaimsDep) -> None:
-    """Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409."""
+async def remove_claim(claim_id: TaskId, claims: ClaimsDep, principal: PrincipalDep) -> None:
+    """Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409.
+
+    Another user's claim also needs `app.exec`.
+    """
+    await authorize_removal(claims.tasks, principal, (await claims.get(claim_id)).id)
     await claims.remove(claim_id)

@@ -29,6 +29,7 @@ from iarnet.errors import (
     InvalidUrl,
     NotFound,
     PrerequisiteMissing,
+    QuotaExceeded,
 )
 from iarnet.models.base import AppName
 
@@ -68,7 +69,9 @@ async def list_resources(context: ContextDep, projects: VisibleProjectsDep) -> M
     operation_id="createManagedResource",
     summary="Create or register a resource",
     status_code=202,
-    responses=error_responses(*_CHANGE_ERRORS, InvalidUrl, AlreadyExists, ConfirmationRequired, InsufficientCapacity),
+    responses=error_responses(
+        *_CHANGE_ERRORS, InvalidUrl, AlreadyExists, ConfirmationRequired, InsufficientCapacity, QuotaExceeded
+    ),
     dependencies=[require("resource.create", "resource")],
 )
 async def create_resource(

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 
 from fastapi import APIRouter, WebSocket
 from pydantic import Field
@@ -29,6 +30,7 @@ router = APIRouter(prefix="/api/v1/tasks/{task_id}", tags=["tasks"])
 
 _EXEC = [require("task.exec", "task")]
 _SHELL = ("sh", "-c", "cd 2>/dev/null; command -v bash >/dev/null && exec bash; exec sh")
+_IN_HOME = ("sh", "-c", 'cd 2>/dev/null; exec "$@"', "sh")
 
 
 class TaskExecBody(Value):
@@ -56,6 +58,8 @@ async def exec_in_task(
     task_id: TaskId, body: TaskExecBody, context: ContextDep, principal: PrincipalDep
 ) -> ExecResult:
     """Run a command in the running container and return its output and exit code when it exits. Not idempotent.
+
+    In a claim, it starts in the home directory, unless the image has no `sh`.
 
     Another user's claim or task, and a job of an application, also need `app.exec`. A WebSocket on the same path
     streams input and output; see `iarnet/runtime/exec_protocol.py`.
@@ -98,13 +102,27 @@ async def _start_session(context: ApiContext, task: Task, body: _InteractiveBody
     attempt, use = task.attempts[-1], ClaimUseRecorder(context.store.tasks, task, context.clock)
     provider = require_exec(context.providers.get(attempt.provider_id))
     await use.record()
-    session = await provider.execute(attempt.instance, body.command or _SHELL, stdin=body.reads, tty=body.terminal)
+    command = body.command or _SHELL
+    if task.claim and body.command and (command[0] == "sh" or await _has_shell(context, task)):
+        command = (*_IN_HOME, *command)  # Kubernetes cannot set the working directory of a command
+    session = await provider.execute(attempt.instance, command, stdin=body.reads, tty=body.terminal)
     return RecordedExecSession(session, use)
+
+
+async def _has_shell(context: ApiContext, task: Task) -> bool:
+    attempt = task.attempts[-1]
+    provider = require_exec(context.providers.get(attempt.provider_id))
+    with suppress(ProviderRefused):
+        session = await provider.execute(attempt.instance, ("sh", "-c", ":"), stdin=False, tty=False)
+        return (await collect_exec_result(session)).exit_code == 0
+    return False
 
 
 def _build_not_running_error(task: Task) -> Conflict:
     if task.claim:
         hint = f"Run `iarnet claims start {task.id}`, which waits until it runs."
+        if not (task.is_finished or task.is_stop_requested):
+            hint = f"Wait until it runs. `iarnet claims show {task.id}` says what it waits for."
         return Conflict(f"Claim {task.id} is {get_phase(task)}.", where=task.id, hint=hint)
     hint = f"See `iarnet tasks show {task.id}`."
     return Conflict(f"The {task.kind} {task.id} has no running container.", where=task.id, hint=hint)

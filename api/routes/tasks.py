@@ -30,6 +30,7 @@ from iarnet.models.base import PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskId, TaskLogLine, TaskSpec, TaskState, TaskSubmission
 from iarnet.scheduling.queue.task_queue import order_queue
+from iarnet.tasks.own_volume import list_kept_volumes, needs_own_volume
 from iarnet.tasks.service import TaskService
 
 router = APIRouter(prefix="/api/v1/tasks", tags=["tasks"])
@@ -83,6 +84,14 @@ def authorize_specs(principal: Principal, specs: Sequence[TaskSpec], project: st
         authorize(principal, "resource.bind", Resource(kind="task", project=project))
     if any(spec.models for spec in specs):
         authorize(principal, "model.call", Resource(kind="task", project=project))
+
+
+async def authorize_removal(tasks: TaskService, principal: Principal, task_id: str) -> None:
+    """Raise `Forbidden` if a removal could delete another user's own volume, unless the principal may read it."""
+    task = await tasks.store.tasks.get(task_id)
+    has_files = task.claim or list_kept_volumes(task) or (needs_own_volume(task) and not task.is_finished)
+    if has_files and task.actor != principal.name:
+        authorize(principal, "app.exec", Resource(kind="task", name=task.id, project=task.project))
 
 
 def authorize_output(principal: Principal, task: Task) -> None:
@@ -190,8 +199,12 @@ async def stop_task(task_id: TaskId, tasks: TasksDep) -> Task:
     responses=error_responses(NotFound, Conflict),
     dependencies=_MANAGE,
 )
-async def remove_task(task_id: TaskId, tasks: TasksDep) -> None:
-    """Delete a finished task with its log, and its instance if that was retained."""
+async def remove_task(task_id: TaskId, tasks: TasksDep, principal: PrincipalDep) -> None:
+    """Delete a finished task with its log, and its instance if that was retained.
+
+    Another user's claim, or task with checkpoints, also needs `app.exec`.
+    """
+    await authorize_removal(tasks, principal, task_id)
     await tasks.remove(task_id)
 
 

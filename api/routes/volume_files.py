@@ -149,10 +149,16 @@ async def _get_app_volume(
 
 
 async def _get_task_volume(
-    task_id: TaskId, connection: HTTPConnection, context: ContextDep, starter: StarterDep
+    task_id: TaskId,
+    connection: HTTPConnection,
+    context: ContextDep,
+    starter: StarterDep,
+    volume: Annotated[
+        PlainText, Query(description="An earlier volume that a failover has left, such as `home-1`.")
+    ] = "",
 ) -> _Volume:
     await get_permitted_task(context, task_id, starter.principal)
-    return _Volume(connection, context, starter, partial(plan_task_transfer, context.store, task_id))
+    return _Volume(connection, context, starter, partial(plan_task_transfer, context.store, task_id, volume))
 
 
 _AppVolume = Annotated[_Volume, Depends(_get_app_volume)]

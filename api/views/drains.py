@@ -27,12 +27,13 @@ from iarnet.models.drain import (
 )
 from iarnet.models.provider import ProviderState
 from iarnet.models.scheduler import PlacementContext
-from iarnet.models.task import ACTIVE_STATES, TaskKind
-from iarnet.models.workload import is_task_app
+from iarnet.models.task import ACTIVE_STATES, Task, TaskKind
+from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.planning.data_location import is_volume_of
 from iarnet.planning.moves import MoveState
 from iarnet.scheduling.drain_targets import DrainPlanner, list_resident_components
 from iarnet.store.base import Store
+from iarnet.store.named_volumes import list_absent_owners
 from iarnet.store.placement_context import PlacementContexts
 
 _STATUSES: dict[WorkflowExecutionStatus | None, DrainStatus] = {
@@ -72,12 +73,31 @@ async def load_drain_plan(context: ApiContext, source: ProviderState, target: Pr
         except (Conflict, InsufficientCapacity) as error:
             remaining.append(DrainRemainder(kind="application", name=app, reason=error.message, hint=error.hint))
     remaining += await _list_adopted_apps(store, source)
+    active, absent = await _list_tasks(store, id), await list_absent_owners(store, id)
+    remaining += [*active, *(describe_own_files(task, id) for task in absent.values())]
+    unused -= {
+        (TASK_APP, key) for _, key in unused if key in absent or key.partition("/")[0] in {x.name for x in active}
+    }
     return DrainPlan(
         provider_id=id,
         moves=tuple(moves),
-        remaining=(*remaining, *await _list_tasks(store, id), *await _list_leases(store, id)),
-        unused_volumes=tuple(sorted(f"{app}/{key}" for app, key in unused if not is_task_app(app))),
+        remaining=(*remaining, *await _list_leases(store, id)),
+        unused_volumes=tuple(sorted(f"{app}/{key}" for app, key in unused)),
     )
+
+
+def describe_own_files(task: Task, provider_id: str) -> DrainRemainder:
+    """Return how the home directory of a claim, or the checkpoints of a task, can leave a provider."""
+    id, kind = task.id, task.kind
+    hint = f"them with `iarnet volumes cp {id}: DIRECTORY`. Then run `iarnet {kind}s rm {id}`."
+    if not task.is_finished:
+        hint = f"The files move when it starts on another provider; see `iarnet {kind}s show {id}`."
+    elif task.claim:
+        hint = f"To move the files, run `iarnet claims start {id}` while {provider_id} is cordoned. Or save {hint}"
+    else:
+        hint = f"If you need the files, save {hint}"
+    files = "home directory is" if task.claim else "checkpoints are"
+    return DrainRemainder(kind=kind, name=id, reason=f"Its {files} on {provider_id}.", hint=hint)
 
 
 async def load_drain(context: ApiContext, provider_id: str) -> Drain | None:

@@ -44,18 +44,21 @@ class TaskEnvironment(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def detect_task_environment(tree: SourceTree, ecosystem: str | None) -> TaskEnvironment:
+def detect_task_environment(tree: SourceTree, ecosystem: str | None, *, idles: bool = False) -> TaskEnvironment:
     """Return the build of a directory: its Dockerfile, or a generated one.
 
     Args:
         tree: The directory.
         ecosystem: That of the command's program, "" for any other program, or None if the task has no command.
+        idles: Without a command, and unless the Dockerfile has one, the image runs a shell that waits for input.
 
     Raises:
         NothingToRun: The directory has no project or several, or a command is needed.
         InvalidComponent: Its Dockerfile or a manifest is invalid.
     """
     files = CachedRepoFiles(tree)
+    if idles and ecosystem is None:
+        return _use_shell(tree, files)
     if files.exists(_DOCKERFILE):
         return _use_dockerfile(files, has_command=ecosystem is not None)
     _require_single_project(files)
@@ -77,6 +80,16 @@ def detect_task_environment(tree: SourceTree, ecosystem: str | None) -> TaskEnvi
     if not (profile and profile.generated_dockerfile) or profile.kind == "static":
         raise _build_unrecognized_error()
     return _generate(_cut_after_build_stage(profile.generated_dockerfile) + _OPEN_WORKING_DIRECTORY)
+
+
+def _use_shell(tree: SourceTree, files: RepoFiles) -> TaskEnvironment:
+    """Return the environment of a claim without a command. A Dockerfile without one inherits that of its base."""
+    if files.exists(_DOCKERFILE):
+        verbs = {each.cmd.upper() for each in read_dockerfile_instructions(files, _DOCKERFILE)}
+        return _use_dockerfile(files, has_command=verbs.isdisjoint(("CMD", "ENTRYPOINT")))
+    build, notes = detect_task_environment(tree, "")
+    text = join_lines(build.dockerfile_inline or "", 'CMD ["sh"]')
+    return TaskEnvironment(BuildSpec(dockerfile_inline=text), notes)
 
 
 def _use_dockerfile(files: RepoFiles, *, has_command: bool) -> TaskEnvironment:

@@ -59,6 +59,7 @@ class VolumeCopy:
     """A copy between the absolute path `local` and the path `remote` in the volume `name` at the API's `route`.
 
     An upload reads `local` from `tree`, if that is set.
+    `volume` selects an earlier volume of a task or claim.
     """
 
     session: CliSession
@@ -68,6 +69,7 @@ class VolumeCopy:
     local: str
     is_upload: bool
     tree: Tree | None = None
+    volume: str = ""
 
     def run(self) -> None:
         """Copy and print the result. Raises like `transfer`."""
@@ -124,7 +126,7 @@ class VolumeCopy:
         client, direction = self.session.client, "upload" if self.is_upload else "download"
         try:
             return stack.enter_context(
-                client.open_websocket(*self.route, "copy", direction=direction, path=self.remote)
+                client.open_websocket(*self.route, "copy", direction=direction, path=self.remote, volume=self.volume)
             )
         except (OSError, InvalidHandshake) as error:
             hint = "Check that a proxy in front of the node allows WebSockets."

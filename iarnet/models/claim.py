@@ -4,7 +4,7 @@ from typing import Annotated, Literal, Self
 
 from pydantic import Field, model_validator
 
-from iarnet.models.base import Timestamp, Value, WorkflowRequest
+from iarnet.models.base import STRICT_NUMBER, Timestamp, Value, WorkflowRequest
 from iarnet.models.claim_state import ClaimEndpoint, ClaimOptions
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.own_volume import OwnVolume
@@ -52,6 +52,16 @@ class ClaimSubmission(Value):
     """A new claim."""
 
     spec: ClaimSpec
+
+
+class ClaimChanges(Value):
+    """The changes with which a claim starts again. They last.
+
+    Attributes:
+        storage_bytes: The new disk limit. Zero means no limit, and null keeps the current one.
+    """
+
+    storage_bytes: Annotated[int, Field(ge=0, le=2**53), STRICT_NUMBER] | None = Field(default=None, examples=[2**34])
 
 
 class ClaimStatus(Value):

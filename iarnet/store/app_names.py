@@ -112,7 +112,7 @@ def read_last_deployment(connection: Connection, app: str) -> tuple[int, int]:
 
 def name_taken_error(app: str) -> AlreadyExists:
     """Return the error for a name that another project uses. It tells nothing else about that project."""
-    hint = "Choose another name with `--name`. If the project is one of yours, select it with `--project`."
+    hint = "Choose another name. If the project is one of yours, select it with `--project`."
     return AlreadyExists(f"The name {app} is used in another project.", where=app, hint=hint)
 
 

@@ -1,15 +1,18 @@
 """Reads where volumes are, whether they are complete, and which tasks and claims mount them (decision 0315)."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.backup import Restore, VolumeLocation
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.names import NAMED_VOLUME_TYPE
+from iarnet.models.own_volume import OwnVolumeLocation
 from iarnet.models.provider import ProviderState
 from iarnet.models.resource_type import RESOURCE_COMPONENT
 from iarnet.models.task import ACTIVE_STATES, Task
 from iarnet.models.task_volumes import TaskVolume, VolumeStatus, build_mounted_error
+from iarnet.models.workload import TASK_APP
 from iarnet.planning.data_location import find_data_locations
 from iarnet.planning.unconfirmed_volumes import select_unconfirmed_volumes
 from iarnet.store.base import Store
@@ -95,6 +98,19 @@ async def require_unneeded(store: Store, resource: ManagedResource) -> None:
     if ids := [task.id for task in users if any(each.is_retained for each in task.attempts)]:
         message = f"Volume {resource.name} is mounted by the retained container of {ids[0]}."
         raise Conflict(message, where=resource.name, hint=f"Run `iarnet tasks rm {ids[0]}` first.")
+
+
+async def list_absent_owners(store: Store, provider_id: str) -> dict[str, Task]:
+    """Return the tasks and claims whose files are on a provider where they do not run, by the key of the volume."""
+    found = {}
+    for record in (each for each in await store.volumes.list(TASK_APP) if each.provider_id == provider_id):
+        with suppress(NotFound):
+            task = await store.tasks.get(record.key.partition("/")[0])
+            current = task.own_volume.current if task.own_volume and task.state != "succeeded" else None
+            is_present = task.active_attempt and task.active_attempt.provider_id == provider_id
+            if current == OwnVolumeLocation(provider_id=provider_id, key=record.key) and not is_present:
+                found[record.key] = task
+    return found
 
 
 def find_mount(task: Task, name: str) -> TaskVolume | None:

@@ -174,7 +174,7 @@ class TaskBuilder:
             from iarnet.analysis.task_environment import detect_task_environment
 
             build, notes = detect_task_environment(
-                root.subtree(subdir) if subdir else root, _get_ecosystem(task.spec)
+                root.subtree(subdir) if subdir else root, _get_ecosystem(task.spec), idles=task.kind == "claim"
             )
             for note in notes:
                 output.add(note)
@@ -187,7 +187,8 @@ class TaskBuilder:
 
     def _name_image(self, task: Task, commit: str) -> str:
         """Name the image by all inputs of the analysis and the build, so that finding it needs neither."""
-        app, inputs = name_task_image_app(task.project), (commit, _get_source(task).subdir, _get_ecosystem(task.spec))
+        app, ecosystem = name_task_image_app(task.project), _get_ecosystem(task.spec)
+        inputs = (commit, _get_source(task).subdir, ecosystem, ecosystem is None and task.kind == "claim")
         settings = (analyzer_source_digest(), dict(self.args), dict(self.base_images))
         return f"iarnet/{app}:{compute_hash(app, inputs, settings)}"
 

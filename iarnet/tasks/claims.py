@@ -5,14 +5,20 @@ import socket
 import time
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from secrets import token_hex
 
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound, PortTaken, error_from_details
 from iarnet.models.claim import Claim, ClaimSpec
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec, TaskState
-from iarnet.scheduling.queue.claim_lifecycle import build_claim_row, describe_claim, get_claim_state, start_claim
+from iarnet.scheduling.queue.claim_lifecycle import (
+    build_claim_row,
+    describe_claim,
+    get_claim_state,
+    set_disk_limit,
+    start_claim,
+)
+from iarnet.scheduling.queue.quota_admission import require_possible_quota_fit
 from iarnet.tasks.service import TaskService
 
 _STOP_MARGIN_S = 30.0
@@ -96,22 +102,29 @@ class ClaimService:
         await self._require(claim_id)
         return await self._describe(await self.tasks.stop(claim_id))
 
-    async def start(self, claim_id: str) -> Claim:
-        """Queue a stopped or failed claim again. One that waits or runs is unchanged.
+    async def start(self, claim_id: str, storage_bytes: int | None = None) -> Claim:
+        """Queue a stopped or failed claim again, with the given disk limit. One that waits or runs is unchanged.
 
         Raises:
-            Conflict: It is still stopping.
+            Conflict: It is still stopping, or it has not stopped and has another disk limit.
+            QuotaExceeded: It is larger than its project's quota.
             InsufficientCapacity: It can no longer fit.
             NotFound: A secret, a volume, a pool or its allocation no longer exists.
         """
-        if (row := await self._require(claim_id)).is_finished:
+        if (row := set_disk_limit(await self._require(claim_id), storage_bytes)).is_finished:
+            require_possible_quota_fit(await self.tasks.store.quotas.get(row.project), [row])
             await self.tasks.require_runnable([row.spec], [row])
-            row = await self.tasks.store.tasks.update(claim_id, partial(start_claim, now=self.tasks.clock()))
+            row = await self.tasks.store.tasks.update(
+                claim_id, lambda stored: start_claim(set_disk_limit(stored, storage_bytes), self.tasks.clock())
+            )
             self.tasks.announce(row)
         if row.is_stop_requested:
             raise Conflict(
                 f"Claim {claim_id} is still stopping.", where=claim_id, hint="Start it once it is Stopped."
             )
+        if storage_bytes not in (None, row.spec.resources.storage_bytes):
+            message = f"The disk limit of claim {claim_id} can change only while it is stopped."
+            raise Conflict(message, where="storage_bytes", hint=f"Run `iarnet claims stop {claim_id}` first.")
         return await self._describe(row)
 
     async def remove(self, claim_id: str) -> None:

@@ -7,6 +7,7 @@ from fastapi import APIRouter, Body, Query
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.claims import MAX_LISTED_CLAIMS, ClaimsDep
+from api.routes.tasks import authorize_removal
 from api.schemas.compat_claim import (
     CompatClaim,
     CompatClaimSpec,
@@ -82,8 +83,12 @@ async def get_claim(claim_id: TaskId, claims: ClaimsDep) -> CompatClaim:
     responses=error_responses(NotFound, Conflict),
     dependencies=[require("task.manage", "task")],
 )
-async def delete_claim(claim_id: TaskId, claims: ClaimsDep) -> None:
-    """Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409."""
+async def delete_claim(claim_id: TaskId, claims: ClaimsDep, principal: PrincipalDep) -> None:
+    """Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409.
+
+    Another user's claim also needs `app.exec`.
+    """
+    await authorize_removal(claims.tasks, principal, (await claims.get(claim_id)).id)
     await claims.remove(claim_id)
 
 

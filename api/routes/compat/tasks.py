@@ -8,7 +8,7 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
-from api.routes.tasks import TasksDep, authorize_output, authorize_specs
+from api.routes.tasks import TasksDep, authorize_output, authorize_removal, authorize_specs
 from api.schemas.compat_task import CompatTask, CompatTaskBody, CompatTaskLog, to_compat_task
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, QuotaExceeded
 from iarnet.models.task import MAX_LOG_PAGE_LINES, TaskId, TaskSubmission
@@ -70,8 +70,9 @@ async def get_task(task_id: TaskId, context: ContextDep) -> CompatTask:
     responses=error_responses(NotFound, Conflict),
     dependencies=_MANAGE,
 )
-async def delete_task(task_id: TaskId, tasks: TasksDep) -> None:
+async def delete_task(task_id: TaskId, tasks: TasksDep, principal: PrincipalDep) -> None:
     """Stop a task, wait for it, and delete it with its log. If it has not ended 30 s after its grace period: 409."""
+    await authorize_removal(tasks, principal, task_id)
     task = await tasks.stop(task_id)
     if not (await tasks.wait(task_id, task.spec.stop_grace_period_s + _STOP_MARGIN_S)).is_finished:
         raise Conflict(f"Task {task_id} is still stopping.", where=task_id, hint="Repeat the request later.")

@@ -17,7 +17,7 @@ from iarnet.cli.option_groups import expand_options
 from iarnet.cli.output import to_single_line
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
-from iarnet.cli.task_fields import merge_fields
+from iarnet.cli.task_fields import merge_fields, parse_quantity_options
 from iarnet.cli.task_sources import SourceOptions
 from iarnet.cli.vm_options import parse_published_port
 from iarnet.cli.workload_options import WorkloadOptions
@@ -31,6 +31,7 @@ from iarnet.models.task import MAX_LOG_PAGE_LINES
 _POLL_S = 0.3
 _MIN_UPTIME_S = 1.5
 """A container whose command fails at once is briefly Running too."""
+_KEPT_FILES = "Only the home directory and mounted volumes are kept when a claim stops or restarts."
 
 _ClaimArgument = Annotated[str, typer.Argument(metavar="ID", help="Claim ID.", show_default=False)]
 _ClaimsArgument = Annotated[list[str], typer.Argument(metavar="ID...", help="Claim IDs.", show_default=False)]
@@ -85,6 +86,9 @@ def create_claim(
         session.output.print_result(claim, claim.id)
     else:
         _print_claim(session, _wait_until_stable(session, claim))
+    if not session.output.json:
+        code = " The code is in the image, so copy it to the home directory before you edit it."
+        session.output.print_note(_KEPT_FILES + (code if claim.spec.container.source else ""))
 
 
 def list_claims(ctx: typer.Context) -> None:
@@ -128,7 +132,8 @@ def exec_in_claim(
 ) -> None:
     """Open a shell or run a command in a claim.
 
-    Exits with the command's exit code. The image needs no server. Put options before COMMAND.
+    Starts in the home directory, and exits with the command's exit code. The image needs no server. Put
+    options before COMMAND.
     """
     session, id = get_session(ctx), _validate_id(claim_id)
     body = {"command": command or []}
@@ -183,15 +188,20 @@ def ssh_to_claim(
     session.output.print_result({"host": host, "options": options}, entry)
 
 
-def start_claim(ctx: typer.Context, claim_id: _ClaimArgument, detach: DetachOption = False) -> None:
+def start_claim(
+    ctx: typer.Context,
+    claim_id: _ClaimArgument,
+    storage: Annotated[str | None, typer.Option(metavar="SIZE", help="New disk limit, or 0 for none.")] = None,
+    detach: DetachOption = False,
+) -> None:
     """Start a stopped or failed claim with its home directory.
 
     Waits until the container runs. Its TTL and its idle time begin again.
     """
-    session = get_session(ctx)
+    session, changes = get_session(ctx), parse_quantity_options(storage=storage).get("resources", {})
     while _fetch_claim(session, claim_id).status.phase == "Stopping":
         time.sleep(_POLL_S)
-    claim = _parse_claim(session.client.post("claims", claim_id, "start"))
+    claim = _parse_claim(session.client.post("claims", claim_id, "start", body=changes))
     _print_claim(session, claim if detach else _wait_until_stable(session, claim))
 
 
@@ -204,6 +214,8 @@ def stop_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, detach: DetachOp
         time.sleep(_POLL_S)
         claims = [claim if claim.finished_at else _fetch_claim(session, claim.id) for claim in claims]
     session.output.print_result({"claims": claims}, "\n".join(f"{each.id} {each.status.phase}" for each in claims))
+    if not session.output.json:
+        session.output.print_note(_KEPT_FILES)
 
 
 def remove_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, yes: YesOption = False) -> None:
@@ -211,13 +223,19 @@ def remove_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, yes: YesOption
     session = get_session(ctx)
     ids = [_fetch_claim(session, each).id for each in dict.fromkeys(claim_ids)]
     confirm_action(session, f"Delete {', '.join(ids)} with the home directory and all output?", yes=yes)
+    stopping = set()
     for id in ids:
-        session.client.post("claims", id, "stop")
+        try:
+            # This route does not wait for a stop, and refuses a caller without permission before anything is stopped.
+            session.client.delete("tasks", id)
+        except Conflict:
+            stopping.add(session.client.post("claims", id, "stop")["id"])
     for id in ids:
-        # Polled here, because a long grace period would outlast the timeout of the request that deletes it.
-        while _fetch_claim(session, id).status.phase == "Stopping":
-            time.sleep(_POLL_S)
-        session.client.delete("claims", id)
+        if id in stopping:
+            # Polled here, because a long grace period would outlast the timeout of the request that deletes it.
+            while _fetch_claim(session, id).status.phase == "Stopping":
+                time.sleep(_POLL_S)
+            session.client.delete("claims", id)
         if not session.output.json:
             session.output.print_text(f"Deleted claim {id}.")
     session.output.print_result({"ids": ids, "removed": True})

@@ -30,6 +30,7 @@ from iarnet.models.own_volume import OwnVolume
 from iarnet.models.quantity import format_bandwidth, format_milli_units, format_size, format_uptime
 from iarnet.models.resources import Resources
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskAttempt, TaskSpec
+from iarnet.models.workload import TASK_APP
 
 _WORKLOAD_WIDTH = 40
 
@@ -195,6 +196,12 @@ def list_volume_facts(
 ) -> Iterator[tuple[str, str]]:
     """Yield the labeled lines about the own volume of a task or a claim, and about its copies."""
     yield "Own files", f"on {volume.current.provider_id}" if volume and volume.current else ""
+    for each in volume.abandoned if volume else ():
+        command = f"iarnet volumes cp {TASK_APP}/{each.key}: DIRECTORY"
+        yield (
+            "Old files",
+            f"on {each.provider_id}, possibly with newer changes. Once it is reachable, run `{command}`.",
+        )
     yield "Last start", attempts[-1].volume_note if attempts else ""
     if volume and spec.checkpoint_target:
         newest = _format_time(volume.checkpoints[-1].time) if volume.checkpoints else "none yet"

@@ -3,6 +3,7 @@
 import os
 import re
 import sys
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated
@@ -24,12 +25,15 @@ from iarnet.cli.commands.resources import validate_resource_name
 from iarnet.cli.progress import follow_run
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
-from iarnet.errors import InvalidInput, NotFound, PrerequisiteMissing
+from iarnet.cli.task_fields import parse_quantity_options
+from iarnet.errors import Forbidden, IarnetError, InvalidInput, NotFound, PrerequisiteMissing
 from iarnet.models.names import NAMED_VOLUME_KEY, NAMED_VOLUME_TYPE
 
 _COLUMNS = ("name", "owner", "provider", "size", "state")
 _FILE_COLUMNS = ("id", "application", "component", "directories", "size", "storage", "expires")
 _VOLUME_PATH = re.compile(r"(?P<name>[^./:][^:]*):(?P<path>.*)", re.DOTALL)
+_OWN_VOLUME = re.compile(r"iarnet-tasks/(?P<id>[a-z0-9]{1,32})/(?P<volume>(home|checkpoint)-[0-9]+)")
+_DISCARD_TIMEOUT_S, _POLL_S = 30.0, 0.3
 _LOCATION_HELP = "A local path, or NAME:[PATH] in a volume."
 
 _FilesArgument = Annotated[
@@ -110,7 +114,11 @@ def copy_files(
     local, route = os.path.join(session.cwd, local), _find_volume_route(session, remote["name"])
     if upload and not os.path.exists(local):
         raise NotFound(f"{source} does not exist.", where=local, hint="Check the path.")
-    VolumeCopy(session, route, remote["name"], remote["path"], local, is_upload=bool(upload)).run()
+    volume = ""
+    if own := _OWN_VOLUME.fullmatch(remote["name"]):
+        with suppress(NotFound):  # without its task, only an administrator reaches it
+            route, volume = ("tasks", session.client.get("tasks", own["id"])["id"], "volume"), own["volume"]
+    VolumeCopy(session, route, remote["name"], remote["path"], local, is_upload=bool(upload), volume=volume).run()
 
 
 def confirm_volumes(
@@ -148,6 +156,9 @@ def create_volumes(
     provider: Annotated[
         str | None, typer.Option(metavar="ID", help="Create the named volume on this provider.")
     ] = None,
+    storage: Annotated[
+        str | None, typer.Option(metavar="SIZE", help="Disk space to reserve for it. A storage quota needs this.")
+    ] = None,
     detach: DetachOption = False,
 ) -> None:
     """Create a named volume, or turn directories into volumes.
@@ -159,9 +170,10 @@ def create_volumes(
     if not directories:
         if app is not None:
             ctx.fail("Name the directories that become volumes, or leave out -a to create a named volume.")
-        return _create_named_volume(session, name, provider, detach=detach)
-    if provider is not None:
-        ctx.fail("--provider applies only to a named volume, which takes no directories.")
+        return _create_named_volume(session, name, provider, storage, detach=detach)
+    if provider is not None or storage is not None:
+        option = "--storage" if provider is None else "--provider"
+        ctx.fail(f"{option} applies only to a named volume, which takes no directories.")
     if app == "":
         ctx.fail("The name of the application is empty.")
     app = validate_app_name(app or infer_app(ctx, [name, *directories]))
@@ -212,15 +224,39 @@ def delete_saved_files(ctx: typer.Context, app: AppArgument, id: _FilesArgument,
     session.output.print_result({"id": id, "removed": True}, f"Deleted the saved files {id}.")
 
 
-def _create_named_volume(session: CliSession, name: str, provider: str | None, *, detach: bool) -> None:
+def _create_named_volume(
+    session: CliSession, name: str, provider: str | None, storage: str | None, *, detach: bool
+) -> None:
     body = {"id": validate_resource_name(name), "type": NAMED_VOLUME_TYPE, "placement": {"provider": provider}}
-    accepted = session.client.post("resources", body=body | {"config": {"nightly_backup": False}})
+    parse_quantity_options(storage=storage)  # rejects a size without a unit
+    config = {"nightly_backup": False, **({"storage": storage} if storage else {})}
+    accepted = session.client.post("resources", body=body | {"config": config})
     if detach or not accepted["run"]:
         return session.output.print_result(accepted, f"Follow {name} with `iarnet resources show {name}`.")
-    follow_run(session, accepted["run"])
+    try:
+        follow_run(session, accepted["run"])
+    except IarnetError:
+        with suppress(IarnetError):  # the first error is the one to report
+            _discard_failed_volume(session, name)
+        raise
     created = session.client.get("resources", name)
     session.output.print_result(created, f"Created volume {name} on {created['provider_id']}.")
     return session.output.print_note(f"It is not backed up until you run `iarnet backups schedules set {name}`.")
+
+
+def _discard_failed_volume(session: CliSession, name: str) -> None:
+    """Delete the resource of a volume whose creation has failed, which would otherwise keep the name."""
+    if session.client.get("resources", name)["status"] not in ("failed", "pending"):
+        return
+    try:
+        session.client.delete("resources", name, keep_data=False)
+    except Forbidden:
+        session.output.print_note(f"The name stays taken until an operator runs `iarnet volumes rm {name}`.")
+        return
+    deadline = time.monotonic() + _DISCARD_TIMEOUT_S
+    with suppress(NotFound):
+        while session.client.get("resources", name) and time.monotonic() < deadline:
+            time.sleep(_POLL_S)
 
 
 def _find_volume_route(session: CliSession, name: str) -> tuple[str, ...]:

@@ -634,6 +634,11 @@ class CircuitBreakerLimits(TypedDict):
 
 
 @final
+class ClaimChanges(TypedDict):
+    storage_bytes: NotRequired[int | None]
+
+
+@final
 class ClaimEndpoint(TypedDict):
     port: int
     node: str

@@ -6,11 +6,15 @@ from datetime import datetime
 from iarnet.data.resource_types.catalog import get_resource_type
 from iarnet.data.resource_types.templates import render_declaration, resolve_settings
 from iarnet.data.resources.catalog import ResourceCatalog
-from iarnet.errors import ConfirmationRequired, InvalidInput
+from iarnet.errors import ConfirmationRequired, InvalidInput, QuotaExceeded
 from iarnet.models.access import Resource
+from iarnet.models.lease import Lease
 from iarnet.models.managed_resource import ManagedResource, ResourcePlacement
+from iarnet.models.names import NAMED_VOLUME_TYPE
 from iarnet.models.project import ProjectFilter
+from iarnet.models.quantity import parse_milli_units, parse_size
 from iarnet.models.resource_type import RESOURCE_COMPONENT, ResourceType
+from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.base import Store
@@ -65,6 +69,28 @@ async def create_resource(
             f"Otherwise choose another name, or delete the volumes that `iarnet volumes ls {name}` lists.",
         )
     await store.resources.create(resource, take_from)
+
+
+async def require_quota_for(store: Store, resource: ManagedResource) -> None:
+    """Raise `QuotaExceeded` if a new resource lacks a size that its quota needs, or is a volume that does not fit."""
+    if resource.kind != "template" or "storage" not in resource.settings:
+        return
+    name, project, is_volume = resource.name, resource.project, resource.type == NAMED_VOLUME_TYPE
+    storage_bytes = parse_size(str(resource.settings["storage"]))
+    if not storage_bytes and (await store.quotas.get(project)).storage_bytes is not None:
+        volume = f"`iarnet volumes create {name} --storage SIZE`, or " if is_volume else ""
+        raise QuotaExceeded(
+            f"Project {project} has a quota on storage, so {name} needs a size.",
+            where="quota.storage_bytes",
+            hint=f"Run {volume}`iarnet resources create {resource.type} {name} --set storage=SIZE`.",
+        )
+    if is_volume:
+        cpu, memory = (str(resource.settings[key]) for key in ("cpu", "memory"))
+        size = Resources(
+            cpu_millis=parse_milli_units(cpu), memory_bytes=parse_size(memory), storage_bytes=storage_bytes
+        )
+        names = {"id": name, "app": name, "instance": name, "component": RESOURCE_COMPONENT, "project": project}
+        await store.quotas.check([Lease(**names, provider_id="", resources=size, state="active")])
 
 
 def build_deploy_request(

@@ -31,12 +31,19 @@ async def plan_app_transfer(store: Store, app: str, key: str, *, writable: bool)
     return await _build_request(store, app, key, provider_id, writable=writable)
 
 
-async def plan_task_transfer(store: Store, task_id: str, *, writable: bool) -> TransferRequest:
-    """Return the transfer for the own volume of a task or claim. Raises like `plan_app_transfer`."""
-    task = await store.tasks.get(task_id)
+async def plan_task_transfer(store: Store, task_id: str, volume: str = "", *, writable: bool) -> TransferRequest:
+    """Return the transfer for the own volume of a task or claim. Raises like `plan_app_transfer`.
+
+    `volume`, such as `home-1`, selects one that a failover has left.
+    """
+    task, key = await store.tasks.get(task_id), f"{task_id}/{volume}"
+    if earlier := next((each for each in get_volume_state(task).abandoned if each.key == key), None):
+        return await _build_request(store, TASK_APP, key, earlier.provider_id, writable=writable)
     if (found := find_own_volume(task)) is None:
         hint = "A claim has one once it has started. A task with retries has one until it succeeds."
         raise NotFound(f"{task_id} has no volume.", where=task_id, hint=hint)
+    if volume and found.key != key:
+        raise NotFound(f"{task_id} has no volume {volume!r}.", where="volume", hint="See `iarnet volumes ls`.")
     if writable and get_volume_state(task).pending and task.state == "starting":
         hint = "Repeat the copy when it runs."
         raise ChangeInProgress(f"{task_id} is moving to another provider.", where=task_id, hint=hint)

@@ -42,6 +42,7 @@ from iarnet.runtime.ssrf_guard import require_allowed_addresses
 from iarnet.scheduling.placement.capacity import allocatable_resources
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.store.named_volumes import list_absent_owners
 
 _UNLISTED_HINT = "Restore its tags, or give the pool a credential of its account."
 _POLL_S, _CHECK_S, _SWEEP_S = 3.0, 15.0, 60.0
@@ -114,9 +115,12 @@ async def destroy_orphans(store: Store, secrets: SecretStore, owner: str, pool: 
 
 
 async def list_lasting_volumes(store: Store, provider_id: str) -> list[str]:
-    """Return the volumes for which a machine is kept, as `APP/KEY`."""
+    """Return the volumes for which a machine is kept, as `APP/KEY`. The checkpoints of a finished task are none."""
+    awaited = {key for key, task in (await list_absent_owners(store, provider_id)).items() if not task.is_finished}
     records = (each for each in await store.volumes.list() if each.provider_id == provider_id)
-    lasting = (r for r in records if not is_task_app(r.app) or parse_own_volume_key(r.key) == HOME_VOLUME)
+    lasting = (
+        r for r in records if not is_task_app(r.app) or r.key in awaited or parse_own_volume_key(r.key) == HOME_VOLUME
+    )
     return [f"{each.app}/{each.key}" for each in lasting]
 
 

@@ -91,6 +91,14 @@ def start_claim(task: Task, now: datetime) -> Task:
     return task.model_copy(update={**cleared, **waiting, "claim": claim, "attempts": attempts})
 
 
+def set_disk_limit(task: Task, storage_bytes: int | None) -> Task:
+    """Return a stopped or failed claim with another disk limit. None, and any other claim, change nothing."""
+    if storage_bytes is None or not task.is_finished:
+        return task
+    resources = task.spec.resources.model_copy(update={"storage_bytes": storage_bytes})
+    return task.model_copy(update={"spec": task.spec.model_copy(update={"resources": resources})})
+
+
 def evict_attempt(task: Task, number: int, cause: TaskError) -> Task:
     """Return the claim with its attempt given up, so that it moves. It is unchanged if that attempt has ended."""
     attempt = task.active_attempt
@@ -204,6 +212,8 @@ def _describe_end(task: Task) -> TaskError:
         hint = "A claim's command must keep running, such as `sleep infinity`."
         return TaskError(code="InstanceExited", message="The container exited with code 0.", hint=hint)
     hint = error.hint.replace("iarnet tasks", "iarnet claims").replace("the task", "the claim")
+    if error.code == "DiskLimitExceeded":
+        hint = f"Raise the limit with `iarnet claims start {task.id} --storage SIZE`."
     message = error.message.replace("The task", "The container")
     return error.model_copy(update={"message": message, "hint": "" if "retries" in hint else hint})
 

@@ -72,6 +72,22 @@ def test_unchanged_files_are_copied_once_and_a_failing_copy_is_shown(nodes: Node
     node.ok("tasks", "rm", id, "--yes")
 
 
+def test_provider_is_drained_only_once_the_home_of_a_stopped_claim_has_left(nodes: Nodes) -> None:
+    node = nodes[0]
+    node.ok("providers", "cordon", _LOCAL)
+    id = node.ok("--json", "claims", "create", "--cpu", "0.2", "--stop-grace-period", "0", IMAGE).json["id"]
+    node.ok("providers", "uncordon", _LOCAL)
+    node.ok("claims", "exec", id, "touch", "notes")
+    node.ok("claims", "stop", id)
+    held = node.cli("providers", "drain", "node2", "--yes")
+    assert (held.code, f"iarnet claims start {id}" in " ".join(held.out.split())) == (1, True), held.out
+    node.ok("claims", "start", id)
+    assert "Drained node2" in node.ok("providers", "drain", "node2", "--yes").out
+    node.ok("claims", "exec", id, "cat", "/root/notes")
+    node.ok("claims", "rm", "--yes", id)
+    node.ok("providers", "uncordon", "node2")
+
+
 def test_work_resumes_after_preemption_a_move_and_a_lost_host(nodes: Nodes, tmp_path: Path) -> None:
     node, peer = nodes
     node.ok("backups", "targets", "create", "nas", str(tmp_path / "nas"))

@@ -82,6 +82,31 @@ def test_home_and_port_survive_a_crash_and_a_stop(node: NodeProcess, engine: doc
     assert node.ok("--json", *read_notes).json["output"] == "work\n"
 
 
+def test_claim_of_a_directory_idles_and_outgrows_its_disk_limit(node: NodeProcess, tmp_path: Path) -> None:
+    (tmp_path / "train.py").write_text("")
+    id = create_claim(node, "--storage", "10Mi", str(tmp_path))
+    assert node.ok("claims", "exec", id, "pwd").out == "/root\n"
+    assert "Only the home directory" in node.ok("claims", "stop", id).err
+    (tmp_path / "big").write_bytes(os.urandom(20 << 20))
+    node.ok("volumes", "cp", str(tmp_path / "big"), f"iarnet-tasks/{id}/home-1:")
+    node.ok("claims", "start", "--detach", id)
+    until(lambda: get_status(node, id)["phase"] == "Failed", "it exceeds its limit", 120)
+    assert f"claims start {id} --storage" in get_status(node, id)["error"]["hint"]
+    node.ok("claims", "start", id, "--storage", "100Mi")
+    node.ok("claims", "exec", id, "rm", "big")
+
+
+def test_named_volume_has_a_size_and_a_failed_one_frees_its_name(node: NodeProcess) -> None:
+    node.ok("admin", "projects", "create", "small")
+    node.ok("admin", "quotas", "set", "small", "--storage", "20Mi")
+    create = ("--project", "small", "volumes", "create", "sized")
+    assert "--storage" in node.cli(*create).err
+    assert node.cli(*create, "--storage", "10Mi", "--provider", "absent").code != 0
+    node.ok(*create, "--storage", "10Mi")
+    assert node.api("GET", "/api/v1/projects/small/quota").json()["used"]["storage_bytes"] == 10 << 20
+    node.ok("--project", "small", "volumes", "rm", "sized", "--yes")
+
+
 def test_exec_enters_a_running_task(node: NodeProcess) -> None:
     (task,) = submit(node, describe_script("echo ready; sleep 600", stop_grace_period_s=0))
     wait_for_output(node, task, "ready")

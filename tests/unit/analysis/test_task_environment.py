@@ -69,3 +69,17 @@ def test_detected_command_applies_without_one() -> None:
 def test_unclear_directory_is_refused(files: dict[str, str], ecosystem: str | None, expected: str) -> None:
     with pytest.raises(NothingToRun, match=expected):
         generate(files, ecosystem)
+
+
+@pytest.mark.parametrize(
+    ("files", "ending"),
+    [
+        ({"train.py": "", "evaluate.py": ""}, 'CMD ["sh"]'),
+        ({"main.py": "print(1)"}, 'CMD ["sh"]'),
+        ({"Dockerfile": "FROM base"}, "WORKDIR /code"),
+        ({"Dockerfile": "FROM base\nCMD serve"}, ""),
+    ],
+)
+def test_claim_needs_no_command(files: dict[str, str], ending: str) -> None:
+    build = detect_task_environment(InMemorySourceTree(files), None, idles=True).build
+    assert (build.dockerfile_inline or "").rstrip().rpartition("\n")[2] == ending

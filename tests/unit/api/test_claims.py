@@ -8,6 +8,7 @@ import httpx
 import pytest
 
 from api.context import ApiContext
+from iarnet.models.quota import Quota
 from iarnet.scheduling.queue.task_lifecycle import mark_running
 from iarnet.scheduling.queue.task_queue import order_queue
 from tests.support.users import add_user, bearer
@@ -78,6 +79,40 @@ async def test_only_its_creator_enters_a_claim_without_app_exec(client: httpx.As
     path, body = f"/api/v1/tasks/{id}/exec", {"command": ["id"]}
     codes = [(await client.post(path, json=body, headers=each)).json()["code"] for each in (ada, bob, eve)]
     assert codes == ["Conflict", "Forbidden", "Conflict"], "those who are admitted find that it is not running"
+
+
+@pytest.mark.parametrize("route", [CLAIMS, GPU_CLAIMS, "/api/v1/tasks", "/api/tasks"])
+async def test_only_those_who_may_read_a_home_delete_it(
+    client: httpx.AsyncClient, shop: ApiContext, route: str
+) -> None:
+    ada, bob = [bearer(await add_user(shop, name, "deployer")) for name in ("ada", "bob")]
+    eve = bearer(await add_user(shop, "eve", "deployer", permissions=["app.exec"]))
+    for permitted in (ada, eve):
+        id = (await client.post(CLAIMS, json={"spec": {"container": CONTAINER}}, headers=ada)).json()["id"]
+        assert (await client.delete(f"{route}/{id}", headers=bob)).status_code == 403
+        assert (await client.get(f"{CLAIMS}/{id}")).json()["status"]["phase"] == "Pending"
+        await client.post(f"{CLAIMS}/{id}/stop")
+        assert (await client.delete(f"{route}/{id}", headers=permitted)).status_code == 204
+
+
+async def test_start_changes_the_disk_limit_within_the_quota(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    state = next(each for each in await shop.store.providers.list_states() if each.info.id == "memory")
+    capabilities = state.info.capabilities.model_copy(update={"disk_limit": "measured"})
+    info = state.info.model_copy(update={"capabilities": capabilities})
+    await shop.store.providers.save_state(state.model_copy(update={"info": info}))
+    id = (await create(client, container=CONTAINER | {"resources": {"storage_bytes": 1000}})).json()["id"]
+    await shop.store.quotas.save("default", Quota(storage_bytes=3000))
+
+    async def start(storage_bytes: int) -> Any:
+        return (await client.post(f"{CLAIMS}/{id}/start", json={"storage_bytes": storage_bytes})).json()
+
+    assert "only while it is stopped" in (await start(2000))["detail"]
+    waiting = await client.post(f"/api/v1/tasks/{id}/exec", json={"command": ["id"]})
+    assert ("claims show" in waiting.text, "claims start" in waiting.text) == (True, False)
+    await client.post(f"{CLAIMS}/{id}/stop")
+    assert [(await start(size))["code"] for size in (4000, 0)] == ["QuotaExceeded"] * 2
+    assert (await shop.store.tasks.get(id)).spec.resources.storage_bytes == 1000
+    assert (await start(2000))["spec"]["container"]["resources"]["storage_bytes"] == 2000
 
 
 async def test_idempotency_key_covers_the_options(client: httpx.AsyncClient) -> None:

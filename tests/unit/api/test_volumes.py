@@ -3,6 +3,7 @@
 from datetime import UTC, datetime
 
 import httpx
+import pytest
 
 from api.context import ApiContext
 from iarnet.federation.adoption.records import sign_record
@@ -10,6 +11,7 @@ from iarnet.models.component import Volume
 from iarnet.models.control import ControlEntry
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.provider import ProviderHealth, ProviderState
+from iarnet.models.quota import Quota
 from iarnet.models.volume import VolumeRecord
 from tests.support.network.control_records import build_claim
 from tests.support.network.network_credentials import InMemoryNetwork
@@ -74,3 +76,14 @@ async def test_only_a_copy_that_exists_and_has_no_rival_is_confirmed(
     assert (await confirm("memory")).status_code == 200
     assert [(r.provider_id, r.is_unconfirmed) for r in await shop.store.volumes.list("shop")] == [("memory", False)]
     assert (await confirm("old")).status_code == 404, "it cannot redirect a volume whose location is known"
+
+
+@pytest.mark.parametrize(("size", "text"), [("0", "volumes create corpus --storage"), ("2Gi", "would exceed")])
+async def test_named_volume_that_a_quota_refuses_leaves_nothing(
+    client: httpx.AsyncClient, api_context: ApiContext, size: str, text: str
+) -> None:
+    await api_context.store.quotas.save("default", Quota(storage_bytes=1 << 30))
+    body = {"id": "corpus", "type": "files", "config": {"storage": size}}
+    refused = await client.post("/api/v1/resources", json=body)
+    assert (refused.json()["code"], text in refused.text) == ("QuotaExceeded", True), refused.text
+    assert await api_context.store.resources.find("corpus") is None

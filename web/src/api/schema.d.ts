@@ -451,6 +451,8 @@ export interface paths {
         /**
          * Delete a GPU claim
          * @description Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409.
+         *
+         *     Another user's claim also needs `app.exec`.
          */
         delete: operations["compatDeleteGpuClaim"];
         options?: never;
@@ -5325,6 +5327,8 @@ export interface paths {
         /**
          * Remove a task
          * @description Delete a finished task with its log, and its instance if that was retained.
+         *
+         *     Another user's claim, or task with checkpoints, also needs `app.exec`.
          */
         delete: operations["removeTask"];
         options?: never;
@@ -5716,6 +5720,8 @@ export interface paths {
          * Run a command in a claim or task
          * @description Run a command in the running container and return its output and exit code when it exits. Not idempotent.
          *
+         *     In a claim, it starts in the home directory, unless the image has no `sh`.
+         *
          *     Another user's claim or task, and a job of an application, also need `app.exec`. A WebSocket on the same path
          *     streams input and output; see `iarnet/runtime/exec_protocol.py`.
          */
@@ -5767,6 +5773,8 @@ export interface paths {
         /**
          * Remove a claim
          * @description Stop a claim, and delete it with its home directory. If it still runs 30 s after its grace period: 409.
+         *
+         *     Another user's claim also needs `app.exec`.
          */
         delete: operations["removeClaim"];
         options?: never;
@@ -9184,6 +9192,20 @@ export interface components {
             expires_at: string | null;
             /** Finished At */
             finished_at: string | null;
+        };
+        /**
+         * ClaimChanges
+         * @description The changes with which a claim starts again. They last.
+         *
+         *     Attributes:
+         *         storage_bytes: The new disk limit. Zero means no limit, and null keeps the current one.
+         */
+        ClaimChanges: {
+            /**
+             * Storage Bytes
+             * @example 17179869184
+             */
+            storage_bytes?: number | null;
         };
         /**
          * ClaimEndpoint
@@ -32256,6 +32278,8 @@ export interface operations {
             query?: {
                 /** @description Its path in the volume. */
                 path?: string;
+                /** @description An earlier volume that a failover has left, such as `home-1`. */
+                volume?: string;
             };
             header?: never;
             path: {
@@ -32282,6 +32306,8 @@ export interface operations {
             query?: {
                 /** @description Its path in the volume. */
                 path?: string;
+                /** @description An earlier volume that a failover has left, such as `home-1`. */
+                volume?: string;
             };
             header?: never;
             path: {
@@ -32308,6 +32334,8 @@ export interface operations {
             query?: {
                 /** @description Its path in the volume. */
                 path?: string;
+                /** @description An earlier volume that a failover has left, such as `home-1`. */
+                volume?: string;
             };
             header?: never;
             path: {
@@ -35446,7 +35474,11 @@ export interface operations {
             };
             cookie?: never;
         };
-        requestBody?: never;
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["ClaimChanges"] | null;
+            };
+        };
         responses: {
             /** @description Successful Response */
             202: {

@@ -80,6 +80,9 @@ export const en = {
     title: "Start {{name}}?",
     effect: "It waits for capacity, and gets a new container with its home directory. Its time to live begins again.",
     done: "Starting {{name}}",
+    disk: "New disk limit (MiB)",
+    diskHint: "Empty keeps the limit, and 0 removes it.",
+    diskError: "Enter a number of MiB.",
   },
   delete: {
     label: "Delete",

@@ -81,6 +81,9 @@ export const zh: Translation<typeof en> = {
     title: "启动 {{name}}？",
     effect: "声明将等待资源，随后获得挂载原主目录的新容器。有效期重新计算。",
     done: "正在启动 {{name}}",
+    disk: "新的磁盘上限（MiB）",
+    diskHint: "留空则保持不变，填 0 则取消上限。",
+    diskError: "请输入以 MiB 为单位的数字。",
   },
   delete: {
     label: "删除",
