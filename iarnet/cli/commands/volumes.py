@@ -249,7 +249,7 @@ def _discard_failed_volume(session: CliSession, name: str) -> None:
     if session.client.get("resources", name)["status"] not in ("failed", "pending"):
         return
     try:
-        session.client.delete("resources", name, keep_data=False)
+        session.client.delete("resources", name, keep_data=True)  # it may have taken over the data of an earlier one
     except Forbidden:
         session.output.print_note(f"The name stays taken until an operator runs `iarnet volumes rm {name}`.")
         return
