@@ -33,7 +33,8 @@ MAX_FRAME_BYTES = 1 << 20
 PARTIAL_PREFIX = ".iarnet-partial-"
 MAX_LISTED_FILES = 1000
 
-_CHUNK_BYTES = 512 << 10
+# The C library returns larger buffers to the kernel after each use, and the page faults double the sender's CPU time.
+_CHUNK_BYTES = 128 << 10
 _KEEPALIVE_INTERVAL_S = 5.0
 # A batch costs a round trip. Its entries must fit into a frame, and its existing files are read without progress.
 _BATCH_ENTRIES, _BATCH_CHARS, _BATCH_BYTES = 1000, MAX_FRAME_BYTES // 2, 256 << 20
@@ -691,7 +692,7 @@ def main(command: str, root: str, path: str) -> None:
     """Run a command. A failure becomes a result with `error` and `message`, as in `TransferError`."""
     commands = {"list": _list, "read": _read, "write": _write, "send": _send, "receive": _receive}
     commands |= {"check": _check, "append": _append}
-    channel, stopped = Channel(lambda: os.read(0, MAX_FRAME_BYTES), _write_output), threading.Event()
+    channel, stopped = Channel(lambda: os.read(0, _CHUNK_BYTES), _write_output), threading.Event()
     options = {"has_client": command in ("send", "receive")}
     threading.Thread(target=_send_keepalives, args=(channel, stopped), kwargs=options, daemon=True).start()
     try:
