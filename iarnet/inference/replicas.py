@@ -263,8 +263,12 @@ class _CheckedServer:
         self, model: str, route: InferenceRoute, request: Mapping[str, Any]
     ) -> AsyncIterator[EngineResponse]:
         assert self._client, "a ready server has been checked"
+        sent = {**request, "model": self.models[model]}
+        # Ollama ignores the newer name. An attached server gets it unchanged, because some refuse the older one.
+        if self.server.model and "max_completion_tokens" in sent:
+            sent["max_tokens"] = sent.pop("max_completion_tokens")
         try:
-            response = await self._client.post(route, {**request, "model": self.models[model]})
+            response = await self._client.post(route, sent)
         except ServiceError as error:
             self._fail(error)
             self.is_due.set()

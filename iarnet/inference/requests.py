@@ -42,6 +42,7 @@ _PROMPT_FIELDS: dict[InferenceRoute, str] = {
 # Clients send these defaults of fields that are not forwarded.
 _DEFAULTS = {"store": False, "best_of": 1, "service_tier": "auto", "stream": False}
 _TEMPLATE_ARGUMENTS = ("enable_thinking", "reasoning_effort", "thinking")
+_ROLES = ("system", "developer", "user", "assistant", "tool", "function")
 _PART_TYPES = ("text", "refusal", "image_url", "input_audio")
 
 
@@ -120,6 +121,9 @@ def _check_message(message: object, where: str) -> None:
     """Refuse content that an engine would download or read from its disk, as it does for the URL of an image."""
     if not isinstance(message, dict) or not isinstance(content := message.get("content") or "", str | list):
         raise _create_field_error(where, "an object whose content is a string or a list of parts")
+    # llama.cpp would log such a message with its content.
+    if message.get("role") not in _ROLES:
+        raise _create_field_error(f"{where}.role", f"one of {', '.join(_ROLES)}")
     for part in content if isinstance(content, list) else ():
         kind = part.get("type") if isinstance(part, dict) else None
         if kind not in _PART_TYPES or not part.keys() <= {"type", kind, "cache_control"}:

@@ -63,6 +63,8 @@ def test_ollama_serves_a_model_from_the_hub(running: NodeProcess) -> None:
     done = running.ok("models", "serve", SMOL, *SMALL, timeout_s=600)
     assert ("with ollama" in done.err, "downloading the weights: " in done.err) == (True, True), done.err
     require_paris(running, SMOL)
+    limited = running.api("POST", "/v1/chat/completions", {"model": SMOL, "max_completion_tokens": 3, **QUESTION})
+    assert limited.json()["usage"]["completion_tokens"] == 3
     assert "already has a server" in read_error(running, "models", "serve", SMOL)
 
     (server,) = list_servers(running)

@@ -37,6 +37,7 @@ async def split(body: bytes, size: int) -> AsyncIterator[bytes]:
         ({"n": 10**6}, "n"),
         ({"model": ["a"]}, "model"),
         ({"messages": "private"}, "messages"),
+        ({"messages": [{"content": "private"}]}, "messages[0].role"),
         ({"temperature": float("nan")}, "body"),
         ({"user": "\ud800"}, "body"),
         ({"chat_template_kwargs": {"chat_template": "private"}}, "chat_template_kwargs"),
