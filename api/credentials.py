@@ -76,6 +76,8 @@ async def assign_credentials(
 
 async def authorize_change(caller: SecretScope, stored: str) -> CredentialScope | None:
     """Return the scope of a secret that is to be replaced or deleted. Raises `Forbidden`."""
+    if (app := find_secret_app(stored)) and (owner := await caller.context.store.resources.find(app)):
+        authorize(caller.principal, "resource.rotate", Resource(kind="resource", name=app, project=owner.project))
     scope = await caller.context.secrets.get_scope(stored)
     if scope is None and (targets := await find_backup_targets(caller.context.store, stored)):
         # The key was deleted by force, and its name still belongs to the targets.

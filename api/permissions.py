@@ -5,6 +5,8 @@ Every route lists `require(action, resource)` or `PUBLIC` in its `dependencies`.
 A project-scoped action is checked in the project of the resource that the path names. A route whose path names none
 takes `ProjectDep` to act in one project, `VisibleProjectsDep` to filter a list, or `AccessDep` to check a resource in
 its body. Without any of them, it needs the action in all projects.
+
+An action on a model server that does not only read also needs `model.manage`. See `authorize_model_server`.
 """
 
 from collections.abc import Iterable
@@ -19,7 +21,7 @@ from starlette.routing import BaseRoute
 from starlette.types import Scope
 
 from api.access import authorize, create_not_found_error, create_undeclared_error
-from api.audit import note_check, record_intent
+from api.audit import RequestAudit, get_request_audit, note_check, record_intent
 from iarnet.errors import Forbidden, InvalidInput
 from iarnet.models.access import OWNED_KINDS, PROJECT_ACTIONS, Action, Principal, Resource, ResourceKind
 from iarnet.models.project import (
@@ -30,7 +32,9 @@ from iarnet.models.project import (
     is_visible,
     project_not_found_error,
 )
+from iarnet.models.service_registry import ServiceId
 from iarnet.models.task import WORKFLOW_ID_PREFIXES
+from iarnet.secrets.base import find_secret_app
 from iarnet.store.base import Store
 
 # The path parameter that names a resource of each kind. Without it, a route acts on all resources of the kind.
@@ -237,7 +241,35 @@ async def authorize_resource(connection: HTTPConnection, action: Action, resourc
         raise create_not_found_error(resource)
     # Without the action, the caller must not learn the project.
     authorize(principal, action, located if is_held else resource.model_copy(update={"project": None}))
+    await authorize_model_server(_get_store(connection), principal, action, located, get_request_audit(connection))
     return located
+
+
+async def authorize_model_server(
+    store: Store, principal: Principal, action: Action, resource: Resource, audit: RequestAudit | None
+) -> None:
+    """Require `model.manage` for an action that does not only read, if `resource` is a part of a model server.
+
+    A server gets the prompts of all projects, so a role in its own project is not enough. Every API calls this after
+    it has authorized the action in `resource.project`.
+
+    Raises:
+        Forbidden: The caller lacks `model.manage`.
+    """
+    if action.endswith(".read") or principal.is_allowed("model.manage"):
+        return
+    name = await _find_app(store, resource)
+    server = await store.resources.find(name) if name and name.isprintable() else None
+    if not (server and server.is_model_server and server.project == resource.project):
+        return
+    if audit:
+        audit.missing = ("model.manage", Resource(kind="model", name=server.name, project=server.project))
+    raise Forbidden(
+        f"{server.name} is a model server, so {action} also needs the permission model.manage, which "
+        f"{principal.name} lacks.",
+        where=server.name,
+        hint="Ask an operator of all projects. To use its models, call `/v1` on the node's API port.",
+    )
 
 
 def list_checks(scope: Scope) -> list[tuple[Action, Resource]]:
@@ -329,11 +361,33 @@ async def _enter_project(connection: HTTPConnection, principal: Principal, proje
         _record_check(connection, each.action, resource)
         if principal.can_see(project):
             authorize(principal, each.action, resource)
+            audit = get_request_audit(connection)
+            await authorize_model_server(_get_store(connection), principal, each.action, resource, audit)
     if not principal.can_see(project):
         raise project_not_found_error(project)
     # Bindings are deleted with their project, so a member's project exists.
     if project != DEFAULT_PROJECT and project not in principal.projects:
         await _get_store(connection).projects.get(project)
+
+
+async def _find_app(store: Store, resource: Resource) -> str | None:
+    """Return the name of the application or managed resource that `resource` is, or is a part of."""
+    if not (name := resource.name):
+        return None
+    match resource.kind:
+        case "app" | "resource":
+            return name
+        case "secret":
+            return find_secret_app(name)
+        case "service":
+            return ServiceId(resource.project or "", name).owner
+        case "domain":
+            return next((each.app for each in await store.domains.list() if each.host == name), None)
+        case "route":
+            return next((each.app for each in await store.traffic.list_routes() if each.id == name), None)
+        case "endpoint":
+            return next((each.app for each in await store.traffic.list_endpoints() if each.instance == name), None)
+    return None
 
 
 async def _find_project(store: Store, resource: Resource) -> str | None:

@@ -80,7 +80,6 @@ class ResourceOperations:
         """Start deploying a resource with changed settings. Raises as `plan_deployment`, or `ChangeInProgress`."""
         resource = await self.context.store.resources.get(name)
         self._authorize_plugin(resource)
-        self._authorize_model_server(resource)
         if resource.preparation:
             hint = f"Wait until it is ready, or remove it with `iarnet models rm {name}`."
             raise Conflict(f"The model server {name} is still starting.", where=name, hint=hint)
@@ -94,7 +93,6 @@ class ResourceOperations:
         """Delete a resource, or start to. Raises `Conflict` if it is bound, or is in this node's configuration."""
         store = self.context.store
         resource = await store.resources.get(name)
-        self._authorize_model_server(resource)
         if not keep_data:
             self._authorize("volume.delete", resource)
         if resource.configured_by == self.context.node:
@@ -141,10 +139,6 @@ class ResourceOperations:
         """Keep a plugin, whose code runs as the node and outside every quota, from the settings of a project."""
         if resource.kind == "plugin":
             authorize(self.starter.principal, "node.attach_resources", _NODE)
-
-    def _authorize_model_server(self, resource: ManagedResource) -> None:
-        if resource.model or resource.is_attached_server:
-            authorize(self.starter.principal, "model.manage", Resource(kind="model", name=resource.name))
 
     async def _describe(self, resource: ManagedResource, run: RunAccepted | None = None) -> ResourceAccepted:
         (view,) = await load_resource_views(self.context, [resource])

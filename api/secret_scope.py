@@ -9,9 +9,9 @@ from fastapi import Depends, Request
 from api.audit import RequestAudit, get_request_audit
 from api.context import ApiContext
 from api.deps import ContextDep
-from api.permissions import PrincipalDep, ProjectDep
+from api.permissions import PrincipalDep, ProjectDep, authorize_model_server
 from iarnet.errors import Forbidden, NotFound
-from iarnet.models.access import Principal
+from iarnet.models.access import Principal, Resource
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.secrets.base import (
     qualify_secret_name,
@@ -36,13 +36,16 @@ class SecretScope:
         """Return the stored name of a secret, which need not exist.
 
         Raises:
-            Forbidden: The name is the node's, or is below an application that the project does not have.
+            Forbidden: The name is the node's, or is below an application that the project does not have. The
+                secrets of a model server need `model.manage`, because a workload could reveal them.
         """
         stored = qualify_secret_name(self.project, name)
         if (
             self._is_administrator
             or (await find_secret_projects(self.context.store, [stored]))[stored] == self.project
         ):
+            secret = Resource(kind="secret", name=stored, project=self.project)
+            await authorize_model_server(self.context.store, self.principal, "secret.write", secret, self.audit)
             return stored
         raise Forbidden(
             f"The secret name {name!r} is reserved, and using it needs the permission node.manage_secrets.",

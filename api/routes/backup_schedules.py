@@ -7,6 +7,7 @@ from fastapi import APIRouter, Body
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from iarnet.data.backups.plans import require_no_model_server
 from iarnet.errors import NotFound
 from iarnet.models.backup_recurrence import Recurrence
 from iarnet.models.backup_schedule import BackupSchedule, ScheduleSettings
@@ -73,6 +74,7 @@ async def set_schedule(
     app: AppName, body: Annotated[ScheduleSettings, Body(examples=_EXAMPLES)], context: ContextDep
 ) -> BackupScheduleView:
     """Replace the schedule of an application or a resource. Its retention applies after the next scheduled backup."""
+    await require_no_model_server(context.store, app)
     project = (await context.store.apps.get(app)).project
     saved = await context.store.backup_policies.save_schedule(BackupSchedule(**dict(body), app=app, project=project))
     return _describe(saved, context.clock())

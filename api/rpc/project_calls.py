@@ -20,6 +20,7 @@ from api.access import authorize
 from api.audit import RequestAudit
 from api.context import ApiContext
 from api.errors import to_iarnet_error
+from api.permissions import authorize_model_server
 from iarnet.errors import InvalidInput
 from iarnet.models.access import Action, Principal, Resource
 from iarnet.models.project import DEFAULT_PROJECT, PROJECT_NAME_PATTERN, ProjectFilter, project_not_found_error
@@ -76,6 +77,7 @@ class RpcCaller:
         if not principal.can_see(project):
             raise project_not_found_error(project)
         authorize(principal, self.action, resource)
+        await authorize_model_server(self.context.store, principal, self.action, resource, self.audit)
         await self.context.store.projects.get(project)
         return project
 

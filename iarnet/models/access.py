@@ -123,7 +123,8 @@ Action = Literal[
 administrators.
 
 `model.call` sends requests to the network's AI models, whose tokens are metered to the project. `model.manage` adds
-model servers. Model names are node-wide, so a server gets the prompts of every project that requests its name.
+model servers, and is needed in addition to every action on one that does not only read. Model names are node-wide, so
+a server gets the prompts of every project that requests its name.
 
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 

@@ -107,6 +107,11 @@ class ManagedResource(Value):
         return self.kind == "external" and self.type == ATTACHED_SERVER_TYPE
 
     @property
+    def is_model_server(self) -> bool:
+        """Whether it serves AI models, inside or outside IARNet."""
+        return bool(self.model) or self.is_attached_server
+
+    @property
     def password_secret(self) -> str | None:
         """The stored name of the secret that holds the password of `url`, not percent-encoded."""
         return f"apps/{self.name}/.resource/password" if self.has_password else None

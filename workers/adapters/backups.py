@@ -20,19 +20,26 @@ from workers.temporal.schedules import ScheduledWorkflow, ScheduleMirror
 _INTERVAL_S = 5.0
 
 
+async def add_nightly_schedules(store: Store) -> None:
+    """Give the default schedule to each resource that holds data and has no schedule."""
+    known = {schedule.app for schedule in await store.backup_policies.list_schedules()}
+    for resource in await store.resources.list_resources():
+        is_new = resource.kind == "template" and resource.name not in known and not resource.is_deleting
+        is_new &= resource.preview is None and resource.settings.get("nightly_backup") is not False
+        is_new &= not resource.is_model_server
+        if is_new and any(each.volumes for each in await store.instances.list(app=resource.name)):
+            nightly = build_nightly_schedule(resource.name, resource.project)
+            await store.backup_policies.save_schedule(nightly, replace=False)
+
+
 def create_backup_schedule_controller(store: Store, client: Client, *, is_nightly: bool) -> Controller:
     """Return the controller that mirrors the stored schedules. With `is_nightly`, each new resource gets one."""
     mirror = ScheduleMirror(client, f"({re.escape(SCHEDULE_ID_PREFIX)}|{re.escape(NODE_SCHEDULE_ID_PREFIX)}).*")
 
     async def reconcile() -> float:
+        if is_nightly:
+            await add_nightly_schedules(store)
         schedules = await store.backup_policies.list_schedules()
-        known = {schedule.app for schedule in schedules}
-        for resource in await store.resources.list_resources() if is_nightly else ():
-            is_new = resource.kind == "template" and resource.name not in known and not resource.is_deleting
-            is_new &= resource.preview is None and resource.settings.get("nightly_backup") is not False
-            if is_new and any(each.volumes for each in await store.instances.list(app=resource.name)):
-                nightly = build_nightly_schedule(resource.name, resource.project)
-                schedules.append(await store.backup_policies.save_schedule(nightly, replace=False))
         wanted = {
             SCHEDULE_ID_PREFIX + each.app: _build_workflow(
                 SCHEDULED_WORKFLOW, ScheduledBackupRequest(app=each.app), each

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
+from iarnet.data.backups.plans import build_model_server_error
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.data.resources.external import apply_url, require_allowed_host, require_resource_url, store_password
@@ -103,11 +104,13 @@ async def create_resource_like(
     """Store a resource with the type and the settings of a backup's origin. A restore then deploys it.
 
     Raises:
-        InvalidInput: The type is unknown or holds no data.
+        InvalidInput: The type is unknown, holds no data or is that of a model server.
         ConfirmationRequired: The name has the volumes of a deleted resource, and `replace_data` is not set.
     """
     assert backup.resource, "the caller has checked the origin"
     origin = backup.resource
+    if origin.type in catalog.types and catalog.types[origin.type].engine:
+        raise build_model_server_error(backup.app)
     resource = build_resource(
         catalog, name, origin.type, origin.settings, project=backup.project, actor=actor, now=now
     )

@@ -160,6 +160,9 @@ class SettingsChecker:
     def _resolve_resource(self, spec: ResourceSpec, current: ResourceSpec | None) -> ResourceSpec:
         catalog = self.writer.catalog
         resource_type = get_resource_type(catalog.types, spec.type)
+        if resource_type.engine:
+            hint = "Run `iarnet models serve`, and list the model under `bindings`."
+            raise InvalidInput("A file cannot declare a model server.", hint=hint)
         if catalog.get_kind(spec.type) != "template":
             hint = "Create it with `iarnet resources create`, and list it only under `bindings`."
             raise InvalidInput(f"A file cannot declare a resource of the type {spec.type}.", hint=hint)

@@ -23,7 +23,8 @@ class MissingBackup(Value):
 async def list_missing_backups(store: Store, catalog: ResourceCatalog, app: str) -> list[MissingBackup]:
     """Return the data without a backup, of an application and of its bound resources. Raises `NotFound`.
 
-    The data of previews is disposable, and IARNet cannot know the backups of external resources. Neither is listed.
+    Previews and model servers are not listed, because their data is disposable. Nor are external resources, whose
+    backups IARNet cannot know.
     """
     await store.apps.get(app)
     environment = await store.environments.find(app)
@@ -35,6 +36,8 @@ async def list_missing_backups(store: Store, catalog: ResourceCatalog, app: str)
     ):
         resource = await store.resources.find(name)
         if resource and (resource.kind != "template" or resource.preview or resource.type not in catalog.types):
+            continue
+        if resource and resource.is_model_server:
             continue
         if not (holders := [each for each in await load_data_instances(store, catalog, name) if each.keys]):
             continue

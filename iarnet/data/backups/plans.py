@@ -25,8 +25,9 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
     Raises:
         NotFound: The target does not exist, or neither the application nor a volume of it.
         Conflict: An instance is paused, or a restore has left incomplete data.
-        InvalidInput: The name is that of a resource whose data IARNet does not hold.
+        InvalidInput: The name is that of a resource whose data IARNet does not hold, or of a model server.
     """
+    await require_no_model_server(store, request.app)
     resource = await store.resources.find(request.app)
     if resource and resource.kind != "template":
         hint = "Back it up with the tools of whoever runs it."
@@ -59,7 +60,7 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
     Raises:
         NotFound: The application's project has no such backup, or no such target for the safety backup.
         Conflict: The backup is incomplete, or running applications or tasks mount the resource.
-        InvalidInput: The resource has another type, or none that holds data.
+        InvalidInput: The resource has another type, or none that holds data, or is a model server.
     """
     backup = await store.backups.get(request.backup_id)
     if await store.projects.find_project(Resource(kind="app", name=request.app)) != backup.project:
@@ -71,6 +72,7 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
     resource = await store.resources.find(request.app)
     if request.verify_only or resource is None:
         return backup
+    await require_no_model_server(store, request.app)
     if resource.kind != "template" or (backup.resource and backup.resource.type != resource.type):
         hint = "Restore it under a new name, with --as."
         raise InvalidInput(f"The backup does not fit the type of {request.app}.", where=request.app, hint=hint)
@@ -80,6 +82,18 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
             hint = f"Stop it with `iarnet apps stop {binding.app}`, and start it again after the restore."
             raise Conflict(f"{binding.app} has the files of {request.app} open.", where=binding.app, hint=hint)
     return backup
+
+
+async def require_no_model_server(store: Store, name: str) -> None:
+    """Raise `InvalidInput` for a model server, which is neither backed up nor restored."""
+    if (resource := await store.resources.find(name)) and resource.is_model_server:
+        raise build_model_server_error(name)
+
+
+def build_model_server_error(name: str) -> InvalidInput:
+    """Return the error for a backup or a restore of a model server. Its volume holds only a copy of the weights."""
+    hint = "To get a model back, run `iarnet models serve` or `iarnet models attach` again."
+    return InvalidInput(f"{name} is a model server, which is neither backed up nor restored.", where=name, hint=hint)
 
 
 async def _find_project(store: Store, app: str) -> str:

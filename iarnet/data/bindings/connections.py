@@ -43,7 +43,7 @@ def describe_connection(
     Raises:
         InvalidInput: The resource cannot be bound, or an option does not apply to it.
     """
-    if resource.model or resource.is_attached_server:
+    if resource.is_model_server:
         message = f"{resource.name} is a model server, whose key no application gets."
         raise InvalidInput(message, where="resource", hint="Bind one of its models instead. See `iarnet models ls`.")
     if resource.kind == "template":

@@ -70,12 +70,6 @@ _ENGINE: dict[str, Any] = {
             "immutable": True,
             "description": "Whether the model computes embeddings.",
         },
-        "nightly_backup": {
-            "type": "boolean",
-            "default": False,
-            "immutable": True,
-            "description": "Start with the nightly backup schedule.",
-        },
     },
     "component": {
         "resources": {"gpu": "{{gpus}}"},

@@ -35,6 +35,7 @@ from iarnet.traffic.service_registry.targets import Target
 
 _LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
 _APPLICATION: Reach = "application"
+_MODEL_SERVER_PROBLEM = "It is a model server. Call its models at `/v1` on the node's API port."
 
 
 class CatalogItem(NamedTuple):
@@ -117,9 +118,13 @@ class ServiceCatalog:
             endpoints,
             await store.resource_bindings.list_bindings(only_app),
         )
-        items = [
-            item for each in resources if (item := _describe_resource(each, details.pop(each.name, None), around))
-        ]
+        items = []
+        for resource in resources:
+            item = _describe_resource(resource, details.pop(resource.name, None), around)
+            if item and resource.is_model_server:  # an engine's own API also replaces and deletes models
+                item = CatalogItem(item.entry.model_copy(update={"call_problem": _MODEL_SERVER_PROBLEM}))
+            if item:
+                items.append(item)
         for app in details.values():
             items += (_describe_component(app, each, around) for each in _list_servers(app))
         return items

@@ -165,6 +165,7 @@ async def test_resources_and_copies_of_their_data_need_permissions(shop: Shop) -
         ("resources: {vault: {type: postgres}}", "name is taken"),
         ("resources: {posts: {type: postgres}}", "blog already declares"),
         ("resources: {far: {type: external}}", "cannot declare"),
+        ("resources: {smol: {type: ollama}}", "cannot declare a model server"),
         ("domains: [{host: blog.org, component: web}]", "already used"),
         ("domains: [{host: login.bank.org, component: web}]", "project"),
         ("domains: [{host: a.org, component: web, redirect_to: a.org}]", "loop"),
