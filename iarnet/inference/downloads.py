@@ -34,6 +34,7 @@ class WeightsTransfer:
             ProviderRefused: A checksum does not match.
             IarnetError: The source or the provider has failed several times.
         """
+        await self._prune()
         done_bytes = 0
         for file in self.files:
             failures, kept_bytes = 0, 0
@@ -53,6 +54,7 @@ class WeightsTransfer:
 
     async def wait_for_upload(self) -> None:
         """Wait until a client has stored all files. Raises `ProviderRefused` after ten minutes without progress."""
+        await self._prune()
         done_bytes = 0
         for file in self.files:
             idle_polls, kept_bytes = 0, 0
@@ -64,6 +66,10 @@ class WeightsTransfer:
                 await self.report(done_bytes + (kept_bytes := state.partial_bytes))
                 await asyncio.sleep(_POLL_INTERVAL_S)
             done_bytes += file.size_bytes
+
+    async def _prune(self) -> None:
+        """Delete what no checksum covers. Without a server, any member of the project could write to the volume."""
+        await self.volume.prune_files([f"{WEIGHTS_DIRECTORY}/{file.path}" for file in self.files])
 
     async def _check(self, file: ModelFile) -> FileState:
         return await self.volume.check_file(f"{WEIGHTS_DIRECTORY}/{file.path}", file.size_bytes, file.checksum)

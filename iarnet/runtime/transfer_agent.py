@@ -18,6 +18,7 @@ import fcntl
 import hashlib
 import json
 import os
+import shutil
 import stat
 import struct
 import sys
@@ -570,6 +571,25 @@ def _append(channel: Channel, tree: Tree, path: str) -> Message:
     return {}
 
 
+def _prune(channel: Channel, tree: Tree, path: str) -> Message:
+    """Delete all but the regular files whose paths are in the input, and what has been received of them."""
+    files = {tuple(_split_path(each)) for each in json.loads(channel.receive_frame()[1])}
+    files |= {(*names[:-1], _name_partial(names[-1])) for names in files}
+    directories = {names[:length] for names in files for length in range(len(names))}
+    root, pending = tree.resolve(path), list[tuple[str, ...]]([()])
+    while pending:
+        with tree.open_directory([*root, *(names := pending.pop())]) as parent, _open(parent, ".", os.O_RDONLY) as fd:
+            for name in set(os.listdir(fd)) - {"lost+found"}:
+                mode = os.lstat(name, dir_fd=fd).st_mode
+                if stat.S_ISDIR(mode) and (*names, name) in directories:
+                    pending.append((*names, name))
+                elif stat.S_ISDIR(mode):
+                    shutil.rmtree(name, dir_fd=fd)
+                elif not (stat.S_ISREG(mode) and (*names, name) in files):
+                    os.unlink(name, dir_fd=fd)
+    return {}
+
+
 def _send(channel: Channel, tree: Tree, path: str) -> Message:
     Sender(channel, tree, Report()).send(path, "")
     return {}
@@ -691,7 +711,7 @@ def _send_keepalives(channel: Channel, stopped: threading.Event, *, has_client: 
 def main(command: str, root: str, path: str) -> None:
     """Run a command. A failure becomes a result with `error` and `message`, as in `TransferError`."""
     commands = {"list": _list, "read": _read, "write": _write, "send": _send, "receive": _receive}
-    commands |= {"check": _check, "append": _append}
+    commands |= {"check": _check, "append": _append, "prune": _prune}
     channel, stopped = Channel(lambda: os.read(0, _CHUNK_BYTES), _write_output), threading.Event()
     options = {"has_client": command in ("send", "receive")}
     threading.Thread(target=_send_keepalives, args=(channel, stopped), kwargs=options, daemon=True).start()

@@ -162,6 +162,14 @@ class MountedVolumes:
 
         await self._prepare_transfer_call("append", path).run_from(send())
 
+    async def prune_files(self, kept: Sequence[str]) -> None:
+        """Delete everything but the regular files at these paths, and the parts of them that were transferred."""
+
+        async def send() -> AsyncGenerator[bytes, None]:
+            yield json.dumps(kept).encode()
+
+        await self._prepare_transfer_call("prune", "").run_from(send())
+
     async def start_copy(self, command: str, path: str) -> ExecSession:
         """Start `send` or `receive` of `transfer_agent`, whose other end is a client."""
         return await self.runner.execute(self.helper.name, self._build_transfer_command(command, path), stdin=True)

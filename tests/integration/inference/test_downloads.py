@@ -110,6 +110,20 @@ async def test_interrupted_download_resumes_and_is_not_repeated(
     assert (hub.downloads, volume.reports) == ([("config.json", 0)], [])
 
 
+async def test_only_verified_files_stay_in_a_used_volume(
+    volume: Volume, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    await volume.download()
+    (kept := tmp_path_factory.mktemp("outside") / "kept").write_text("mine")
+    (volume.root / "ollama" / "blobs").mkdir(parents=True)
+    (volume.root / "link").symlink_to(kept.parent)
+    for name in ("ollama/blobs/template", "weights/modeling.py", "weights/config.json"):
+        (volume.root / name).write_text("altered")
+    await volume.download()
+    assert ([path.name for path in volume.root.iterdir()], volume.read_files()) == (["weights"], FILES)
+    assert kept.read_text() == "mine"
+
+
 async def test_file_with_another_checksum_is_discarded(hub: FakeHub, volume: Volume) -> None:
     with pytest.raises(ProviderRefused, match=r"checksum of weights/config\.json"):
         await volume.download(checksum="1" * 40)
