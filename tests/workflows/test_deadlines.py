@@ -60,6 +60,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/traffic/gateway/tunnels/relays.py", "_accepts_connections"): "runs inside a timeout block",
     ("iarnet/data/resources/probes.py", "_shake_hands"): "runs inside a timeout block",
     ("iarnet/traffic/gateway/tunnels/relays.py", "_has_key"): "runs inside a timeout block",
+    ("iarnet/traffic/firewall/model_paths.py", "_await_router"): "runs inside a timeout block",
     ("iarnet/tasks/gang_routes.py", "_connect"): "runs inside a timeout block",
     ("iarnet/traffic/published_ports.py", "can_connect"): "runs inside a timeout block",
     ("iarnet/network/transport/channels.py", "open_channel"): "calls and handshakes use `gossip.timeout_s`",

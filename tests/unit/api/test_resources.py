@@ -53,9 +53,10 @@ class FakeRun:
     """Fake Temporal client and workflow handle whose progress query returns `progress`."""
 
     progress: DeploymentProgress
+    id: str = "change.shop"
 
     def get_workflow_handle(self, id: str, *, run_id: str) -> "FakeRun":
-        assert (id, run_id) == ("change.shop", "run-2")
+        assert (id, run_id) == (self.id, "run-2")
         return self
 
     async def query(self, name: str, **options: Any) -> DeploymentProgress:

@@ -18,6 +18,7 @@ OPTIONAL_KEYS = {
     "plan.py": {"base_domain"},
     "analyze.py": {"compose_files", "env", "secret_env"},
     "backup_policies.py": {"target"},
+    "claims.py": {"resources"},
     "env.py": {"inherited"},
     "task_sources.py": {"image", "source", "type"},
     "tasks.py": {"outputs"},
