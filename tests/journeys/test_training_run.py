@@ -87,7 +87,7 @@ def wait_for_steps(node: ClusterNode, task_id: str, *, attempt: int) -> None:
 
     def count_steps() -> int:
         task = node.api("GET", f"/api/v1/tasks/{task_id}?wait_s=1").json()
-        assert not task["finished_at"], task
+        assert not task["finished_at"], f"{task['error']}\n{node.cli('tasks', 'logs', task_id)}\n{node.tail()}"
         lines = node.api("GET", f"/api/v1/tasks/{task_id}/logs").json()["lines"]
         return sum(line["attempt"] == attempt and line["text"].startswith("step ") for line in lines)
 

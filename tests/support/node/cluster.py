@@ -12,7 +12,7 @@ import psutil
 from tests.conftest import skip_missing
 from tests.support.node.harness import until
 from tests.support.node.hosts import Host, HostedNode, Internet, create_internet
-from tests.support.providers.docker_engine import IMAGE, engine_url
+from tests.support.providers.docker_engine import IMAGE, engine_url, sweeping_client
 from tools.cluster.engines import PROGRAMS, Engine, create_engine, ensure_template
 from workers.temporal.embedded_server import find_temporal_processes
 
@@ -86,6 +86,12 @@ class Cluster:
 
     def add_node(self, host: Host | None = None, docker_url: str = "none", **extra: str) -> ClusterNode:
         """Create a node without starting it, by default on a new host that all others can reach."""
+        node = self._create_node(host, docker_url, extra)
+        if docker_url != "none":  # otherwise another test process takes its containers for those of a killed run
+            self._engines.enter_context(sweeping_client(docker_url, node.name))
+        return node
+
+    def _create_node(self, host: Host | None, docker_url: str, extra: dict[str, str]) -> ClusterNode:
         defaults = {"IARNET_PEER_LISTEN_ADDR": f":{PEER_PORT}", "IARNET_GATEWAY__ENABLED": "false"}
         directory = self._directory / f"node{len(self.nodes)}"
         node = self._kind(directory, docker_url, extra=defaults | extra, host=host or self.internet.add_host())
@@ -107,7 +113,7 @@ class Cluster:
         engine.start()
         engine.wait_until_up()
         defaults = {"IARNET_GATEWAY__ENABLED": "true", "IARNET_GATEWAY__THREADS": "2"}
-        node = self.add_node(host, engine.url, **defaults | extra)
+        node = self._create_node(host, engine.url, defaults | extra)
         node.engine = engine
         return node
 
