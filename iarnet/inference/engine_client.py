@@ -31,6 +31,8 @@ _CONNECT_TIMEOUT_S = 5.0
 # The first request may load the model.
 _PROBE_TIMEOUT_S = 480.0
 _IDLE_CONNECTION_S = 30.0
+_CHUNKS_PER_S, _MIN_PAUSE_S, _MAX_PAUSE_S = 1000, 0.03, 0.2
+_LARGE_CHUNK_BYTES = 16 << 10
 # On a peer, each connection is one of 256 streams. Further requests wait for a connection.
 _MAX_FORWARDED_CONNECTIONS = 64
 _MAX_LIST_BYTES = 4 * 1024 * 1024
@@ -59,6 +61,7 @@ class EngineClient:
         self._stack = AsyncExitStack()
         self._relays: set[asyncio.Task[None]] = set()
         self._relay_problem = ""
+        self._open_bodies = 0
 
     async def __aenter__(self) -> Self:
         path = await self._start_relay() if self._server.instance else ""
@@ -84,13 +87,22 @@ class EngineClient:
             raise self._explain(error) from None
 
     async def read_body(self, response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
-        """Yield a body as it arrives. Raises `ServiceError` if the connection is lost."""
+        """Yield a body as it arrives. Raises `ServiceError` if the connection is lost.
+
+        While many responses are open, each yields several events at a time, because every write costs the same.
+        """
+        self._open_bodies += 1
         try:
             while chunk := await response.content.readany():
                 yield chunk
+                pause_s = min(self._open_bodies / _CHUNKS_PER_S, _MAX_PAUSE_S)
+                if pause_s > _MIN_PAUSE_S and len(chunk) < _LARGE_CHUNK_BYTES and not response.content.is_eof():
+                    await asyncio.sleep(pause_s)
         except (aiohttp.ClientError, aiohttp.http.HttpProcessingError, OSError):
             message = f"The model server {self._server.name} closed the connection during its response."
             raise ServiceError(message, where=self._server.name, hint=self._hint) from None
+        finally:
+            self._open_bodies -= 1
 
     async def list_models(self) -> list[str]:
         """Return the valid names at `/models`, sorted.
