@@ -26,6 +26,7 @@ WeightsFormat = Literal["gguf", "safetensors"]
 SettingName = Annotated[str, StringConstraints(pattern=r"^[a-z][a-z0-9_]{0,39}$")]
 SettingValue = StrictBool | StrictInt | StrictStr
 Command = Annotated[tuple[str, ...], Field(min_length=1)]
+PortNumber = Annotated[int, Field(ge=1, le=65535)]
 
 _TEXT = re.compile(r"[^\x00-\x1f\x7f]{0,255}")
 
@@ -133,6 +134,56 @@ class BackupCommands(Value):
     paths: tuple[ContainerPath, ...] = ()
 
 
+class ReplicationTemplate(Value):
+    """How a resource with several replicas runs: as members that elect a primary among themselves.
+
+    A member has the environment, the volumes and the ports of the type's component, and also these variables:
+    `IARNET_MEMBER` (its name), `IARNET_MEMBERS` (all names, separated by commas), `IARNET_SYNCHRONOUS` (`true` or
+    `false`) and the secret `IARNET_CLUSTER_PASSWORD`. The commands run in a member. If one fails, it exits with a
+    nonzero status, and the last line on stderr is the reason.
+
+    Attributes:
+        dockerfile: Builds the members' image. `{{image}}` stands for the image of the type's component.
+        program: A directory of Python files next to the built-in types, which is added to the build context.
+        command: Runs a member.
+        ports: The TCP ports on which members reach each other, besides those of the component.
+        health: A health check in the syntax of `iarnet.yaml`. It passes without a quorum.
+        memory_overhead: The memory that a member needs besides that of the server, such as `128Mi`.
+        check_port: The port of `primary_path` and `replica_path`, which answer 200 in a member with that role.
+        read_port: The port of the resource's address that leads to the replicas.
+        status: Prints a `ReplicationStatus` as JSON, also without a quorum.
+        wait: Waits until writes are accepted and every member is current. It gives up after 10 minutes without
+            progress.
+        step_down: Prepares this member to stop while the others go on, with a switchover if it is the primary.
+        leave: Steps down, and then gives up this member's vote permanently.
+        promote: Switches over to this member.
+    """
+
+    dockerfile: str
+    program: Literal["iarnet_member"] | None = None
+    command: Command
+    ports: tuple[PortNumber, ...]
+    health: dict[str, JsonValue]
+    memory_overhead: str = "0"
+    check_port: PortNumber
+    primary_path: str = Field(pattern=r"^/\S*$")
+    replica_path: str = Field(pattern=r"^/\S*$")
+    read_port: PortNumber
+    status: Command
+    wait: Command
+    step_down: Command
+    leave: Command
+    promote: Command
+
+    @model_validator(mode="after")
+    def _check_values(self) -> Self:
+        parse_size(self.memory_overhead)
+        _check_placeholders("dockerfile", self.dockerfile, {"image"})
+        if self.check_port not in self.ports:
+            raise ValueError(f"check_port {self.check_port} is not one of the ports")
+        return self
+
+
 class EngineTemplate(Value):
     """How the component of a model server is called, and which models it can run.
 
@@ -183,6 +234,7 @@ class ResourceType(Value):
         upgrade: How data reaches another major version: the new server reads the old volume (`in-place`), or a dump
             must be restored into an empty one (`restore`).
         engine: Makes its resources model servers, which `iarnet models serve` creates.
+        replication: Lets its resources have several replicas.
     """
 
     name: ComponentName
@@ -195,6 +247,7 @@ class ResourceType(Value):
     shell: Command | None = None
     upgrade: Literal["in-place", "restore"] = "in-place"
     engine: EngineTemplate | None = None
+    replication: ReplicationTemplate | None = None
 
     @model_validator(mode="after")
     def _check_references(self) -> Self:
@@ -218,6 +271,8 @@ class ResourceType(Value):
             raise ValueError("rotate requires a password: set one of the component's secrets to `password`")
         if self.rotate and self.volumes and not self.backup:
             raise ValueError("rotate requires backup commands, because a copied volume would hold an old password")
+        if self.replication and not (self.binding.port and self.volumes):
+            raise ValueError("replication requires binding.port and a volume")
         if self.engine and WEIGHTS_VOLUME not in self.volumes:
             raise ValueError(f"an engine requires the volume {WEIGHTS_VOLUME!r}, which holds the weights")
         if self.engine and (unknown := sorted(self.engine.gpu_settings.keys() - self.settings.keys())):

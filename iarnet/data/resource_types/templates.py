@@ -2,6 +2,7 @@
 
 import shlex
 from collections.abc import Mapping
+from importlib.resources import files
 from typing import Any
 
 import yaml
@@ -88,6 +89,25 @@ def render_declaration(
         component["secrets"] = dict.fromkeys(component["secrets"], PASSWORD_SECRET)
     document = {"components": {RESOURCE_COMPONENT: component | {"singleton": True}}}
     return yaml.safe_dump(document, allow_unicode=True, width=10_000)
+
+
+def render_member_files(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> dict[str, str]:
+    """Return the build context of the members of the resource `name`, by path: `Dockerfile` and the program.
+
+    Raises:
+        InvalidInput: The settings are invalid, or the type has no `replication` section.
+    """
+    replication = resource_type.replication
+    if replication is None or resource_type.component is None:
+        hint = "Choose a type that supports replicas, such as postgres."
+        raise InvalidInput(f"The type {resource_type.name} cannot be replicated.", where="type", hint=hint)
+    image = _substitute(resource_type.component["image"], _format_values(resource_type, name, settings))
+    context = {"Dockerfile": _substitute(replication.dockerfile, {"image": image})}
+    if replication.program:
+        for file in (files("iarnet.data.resource_types") / "builtin" / replication.program).iterdir():
+            if file.name.endswith(".py"):
+                context[f"{replication.program}/{file.name}"] = file.read_text(encoding="utf-8")
+    return dict(sorted(context.items()))
 
 
 def render_binding_env(

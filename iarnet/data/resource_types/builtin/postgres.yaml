@@ -140,3 +140,33 @@ shell:
   - |
     export PGUSER="$POSTGRES_USER" PGPASSWORD="$POSTGRES_PASSWORD" PGDATABASE="$POSTGRES_DB" PSQL_HISTORY=/dev/null
     exec psql --set=ON_ERROR_STOP=1
+replication:
+  # The same base image keeps the C library, and with it the collation of existing indexes.
+  dockerfile: |
+    FROM {{image}}
+    RUN if ! command -v patroni || ! command -v etcd; then \
+          apt-get update \
+          && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+            patroni python3-etcd etcd-server openssl \
+          && rm -rf /var/lib/apt/lists/*; \
+        fi
+    COPY iarnet_member /opt/iarnet/iarnet_member
+    RUN chmod -R a+rX /opt/iarnet && chmod 755 /opt/iarnet/iarnet_member/launcher.py \
+      && ln -s /opt/iarnet/iarnet_member/launcher.py /usr/local/bin/iarnet-member \
+      && /usr/bin/python3 -m compileall -q /opt/iarnet
+    CMD ["iarnet-member", "run"]
+  program: iarnet_member
+  command: [iarnet-member, run]
+  # etcd, Patroni and the supervisor.
+  ports: [2380, 8008, 8009]
+  health: {path: /health, port: 8009}
+  memory_overhead: 192Mi
+  check_port: 8008
+  primary_path: /primary
+  replica_path: /replica
+  read_port: 5433
+  status: [iarnet-member, status]
+  wait: [iarnet-member, wait]
+  step_down: [iarnet-member, step-down]
+  leave: [iarnet-member, leave]
+  promote: [iarnet-member, promote]
