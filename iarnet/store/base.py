@@ -37,6 +37,7 @@ from iarnet.store.interfaces.placements import (
     ResourceLedger,
     SchedulerRepository,
 )
+from iarnet.store.interfaces.processes import ProcessRepository
 from iarnet.store.interfaces.projects import ProjectRepository, RoleBindingRepository
 from iarnet.store.interfaces.providers import ProviderRepository
 from iarnet.store.interfaces.pushes import PushRepository
@@ -279,6 +280,10 @@ class Store(Protocol):
     @property
     def installation(self) -> InstallationRepository:
         """The installation's identity."""
+
+    @property
+    def processes(self) -> ProcessRepository:
+        """The node's processes, and the lease of its leader."""
 
     @property
     def secrets(self) -> SecretRepository:

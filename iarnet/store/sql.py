@@ -37,6 +37,7 @@ from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.placements import SqlPlacementRepository
 from iarnet.store.pools import SqlPoolRepository
+from iarnet.store.processes import SqlProcessRepository
 from iarnet.store.projects import SqlProjectRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.pushes import SqlPushRepository
@@ -119,6 +120,7 @@ class SqlStore:
         self.domains = SqlDomainRepository(database)
         self.idempotency_keys = SqlIdempotencyRepository(database, clock)
         self.installation = SqlInstallationRepository(database)
+        self.processes = SqlProcessRepository(database, clock)
         self.secrets = SqlSecretRepository(database, clock)
         self.secret_usage = SqlSecretUsage(database)
 

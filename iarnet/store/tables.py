@@ -45,6 +45,7 @@ from iarnet.models.job import JobState
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.move import Move
 from iarnet.models.network import AdvertisedProvider, Peer
+from iarnet.models.node_process import NodeProcess, NodeRecord
 from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
 from iarnet.models.pool import Pool
@@ -756,6 +757,22 @@ installation = Table(
     Column("only", Integer, primary_key=True, autoincrement=False),
     Column("owner", Text, nullable=False),
     Column("restored_at", UtcDateTime),
+)
+
+node_processes = Table(
+    "node_processes",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("process", JsonDocument(NodeProcess), nullable=False),
+)
+
+leader_lease = Table(
+    "leader_lease",
+    metadata,
+    Column("only", Integer, primary_key=True, autoincrement=False),
+    Column("holder", Text, nullable=False),
+    Column("epoch", Integer, nullable=False),
+    Column("node", JsonDocument(NodeRecord), nullable=False),
 )
 
 secrets = Table(

@@ -1,0 +1,91 @@
+"""The processes of a node, and the lease that makes one of them its leader; see decision 0342."""
+
+from datetime import datetime, timedelta
+from typing import Literal
+
+from iarnet.models.base import Value
+
+ProcessRole = Literal["node", "api", "worker"]
+"""The command of a process: `iarnet up`, `iarnet node api` or `iarnet node worker`. An `api` process never leads."""
+
+HEARTBEAT_INTERVAL_S = 1.0
+LEASE_DURATION_S = 8.0
+"""A process is lost once another one has seen no heartbeat of it for this long, while the database answered."""
+
+
+class NodeProcess(Value):
+    """A process of a node.
+
+    Attributes:
+        id: Unique among the running processes, and the same after a restart.
+        name: Its configured `node_name`. Several processes on one machine may have the same.
+        address: `host:port` of its internal listener, or "" if it has none.
+        engine_id: The ID of its Docker engine, or "" if it has none.
+        build_id: Its `temporal.build_id`.
+        temporal_id: Identifies the Temporal cluster and namespace that it uses.
+        key_id: A fingerprint of its encryption key.
+        identity: Its worker identity in Temporal, which differs for each start.
+        heartbeat_at: The time of its last heartbeat, by the database's clock. On SQLite, that is its start.
+        is_leader: Whether it holds the lease.
+    """
+
+    id: str
+    name: str
+    role: ProcessRole
+    address: str = ""
+    engine_id: str = ""
+    version: str = ""
+    build_id: str = ""
+    temporal_id: str = ""
+    key_id: str = ""
+    identity: str = ""
+    started_at: datetime
+    heartbeat_at: datetime
+    is_leader: bool = False
+
+    def is_lost(self, now: datetime) -> bool:
+        """Return whether its last heartbeat is older than the lease at `now`. This is for display, not for safety."""
+        return now - self.heartbeat_at > timedelta(seconds=LEASE_DURATION_S)
+
+
+class LeaderLease(Value):
+    """The right to lead a node. The heartbeats of its holder renew it.
+
+    Attributes:
+        holder: The ID of the leading process, or "" if the lease is free.
+        epoch: Increases whenever the lease is acquired. It fences the former holders.
+    """
+
+    holder: str = ""
+    epoch: int = 0
+
+
+class NodeRecord(Value):
+    """The properties of a node that its first process determines.
+
+    Attributes:
+        name: The node's name, or "" before the first start.
+        engine_id: The ID of the engine that is the provider `local-docker`, or "" if there is none yet.
+    """
+
+    name: str = ""
+    engine_id: str = ""
+
+
+class ProcessTable(Value):
+    """The processes of a node, ordered by name, as of `read_at` by the database's clock."""
+
+    node: NodeRecord
+    lease: LeaderLease
+    processes: tuple[NodeProcess, ...]
+    read_at: datetime
+
+    @property
+    def leader(self) -> NodeProcess | None:
+        """The holder of the lease, which may be lost."""
+        return next((process for process in self.processes if process.is_leader), None)
+
+    @property
+    def running(self) -> tuple[NodeProcess, ...]:
+        """The processes with a recent heartbeat."""
+        return tuple(process for process in self.processes if not process.is_lost(self.read_at))
