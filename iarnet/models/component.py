@@ -265,6 +265,24 @@ class PlacementConstraints(Value):
         return "node" if self.spread is True else self.spread or None
 
 
+class QuorumMember(Value):
+    """Marks a component as one member of a cluster that needs a majority, such as a replicated database.
+
+    The members of one `group` run on different machines. They start together, and are stopped, replaced and moved one
+    at a time. Each command runs in a member's instance, and exits with a nonzero status and a reason if it fails.
+
+    Attributes:
+        wait: Succeeds once the cluster accepts writes and all members are current.
+        step_down: Succeeds once the others can continue without this member.
+        leave: Like `step_down`, and then removes this member from the cluster permanently.
+    """
+
+    group: ComponentName
+    wait: tuple[str, ...]
+    step_down: tuple[str, ...]
+    leave: tuple[str, ...]
+
+
 class Component(Value):
     """A deployable part of an application. Exactly one of `image` and `build` is set.
 
@@ -274,6 +292,7 @@ class Component(Value):
     With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
     With `memory_burst`, the memory in `resources` is only a reservation, which an instance may exceed.
     With `smoke_test`, a deployment requests the first pages of a new image and reads its first log lines.
+    `quorum` is set only for the members of a replicated resource.
     """
 
     name: ComponentName
@@ -302,6 +321,7 @@ class Component(Value):
     image_volumes: ImageVolumes = ImageVolumes()
     replicas: int = Field(default=1, ge=0, le=100)
     singleton: bool = False
+    quorum: QuorumMember | None = Field(default=None, exclude_if=lambda member: member is None)
     placement: PlacementConstraints | None = None
     rollout: RolloutStrategy | None = None
     user: str | None = None

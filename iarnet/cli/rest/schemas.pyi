@@ -2484,6 +2484,14 @@ class PushView(TypedDict):
 
 
 @final
+class QuorumMember(TypedDict):
+    group: str
+    wait: list[str]
+    step_down: list[str]
+    leave: list[str]
+
+
+@final
 class Quota(TypedDict):
     cpu_millis: NotRequired[int | None]
     memory_bytes: NotRequired[int | None]
@@ -6170,6 +6178,7 @@ class Component(TypedDict):
     image_volumes: NotRequired[ImageVolumes]
     replicas: NotRequired[int]
     singleton: NotRequired[bool]
+    quorum: NotRequired[QuorumMember | None]
     placement: NotRequired[PlacementConstraints | None]
     rollout: NotRequired[RolloutStrategy | None]
     user: NotRequired[str | None]

@@ -36,7 +36,7 @@ MODELS: dict[str, type[BaseModel]] = {
 SET_BY_PLANNING = {
     "volume": {"key"},
     "build": {"nonce", "secret_versions"},
-    "component": {"image_volumes", "image_pin"},
+    "component": {"image_volumes", "image_pin", "quorum"},
 }
 """Fields that only a revision has. An analysis must not choose which data a component mounts."""
 

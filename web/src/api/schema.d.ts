@@ -10628,6 +10628,7 @@ export interface components {
          *     With `keep_alive`, the gateway sends several HTTP requests over one connection to an instance.
          *     With `memory_burst`, the memory in `resources` is only a reservation, which an instance may exceed.
          *     With `smoke_test`, a deployment requests the first pages of a new image and reads its first log lines.
+         *     `quorum` is set only for the members of a replicated resource.
          */
         Component: {
             /**
@@ -10731,6 +10732,7 @@ export interface components {
              * @default false
              */
             singleton: boolean;
+            quorum: components["schemas"]["QuorumMember"] | null;
             placement: components["schemas"]["PlacementConstraints"] | null;
             rollout: components["schemas"]["RolloutStrategy"] | null;
             /** User */
@@ -19153,6 +19155,31 @@ export interface components {
             /** Priority */
             priority: number;
             resources: components["schemas"]["Resources"];
+        };
+        /**
+         * QuorumMember
+         * @description Marks a component as one member of a cluster that needs a majority, such as a replicated database.
+         *
+         *     The members of one `group` run on different machines. They start together, and are stopped, replaced and moved one
+         *     at a time. Each command runs in a member's instance, and exits with a nonzero status and a reason if it fails.
+         *
+         *     Attributes:
+         *         wait: Succeeds once the cluster accepts writes and all members are current.
+         *         step_down: Succeeds once the others can continue without this member.
+         *         leave: Like `step_down`, and then removes this member from the cluster permanently.
+         */
+        QuorumMember: {
+            /**
+             * Group
+             * @example web
+             */
+            group: string;
+            /** Wait */
+            wait: string[];
+            /** Step Down */
+            step_down: string[];
+            /** Leave */
+            leave: string[];
         };
         /**
          * Quota
