@@ -4,6 +4,7 @@ import posixpath
 from typing import Annotated, Literal, Self
 
 from pydantic import Field, StringConstraints, model_validator
+from pydantic.json_schema import SkipJsonSchema
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, ContainerPath, HostName
@@ -47,6 +48,24 @@ BROWSER_ENV_PREFIXES = (
 """Prefixes of environment variables that front-end builds embed in assets. They cannot be set at run time."""
 
 
+_CheckPath = Annotated[str, StringConstraints(pattern=r"^/[!-~]*$", max_length=255)]
+
+
+class PortBackends(Value):
+    """The instances of other components that serve a TCP port, selected by their role.
+
+    Each gateway requests `check_path` from `check_port` of every instance of `components`. It opens connections to
+    `port` of those that respond with 200, and closes its connections to one that no longer does. While none does,
+    it uses those that pass `fallback_path`. A failed role check says nothing about an instance's health.
+    """
+
+    components: tuple[ComponentName, ...] = Field(min_length=1, max_length=16)
+    port: int = Field(ge=1, le=65535)
+    check_port: int = Field(ge=1, le=65535)
+    check_path: _CheckPath
+    fallback_path: _CheckPath | None = None
+
+
 class Port(Value):
     """A port that a component listens on.
 
@@ -60,6 +79,8 @@ class Port(Value):
     publish: Literal["no", "auto", "prefer", "exact"] = "no"
     host_port: int | None = Field(default=None, ge=1, le=65535)
     host_ip: HostIp = None
+    # Only the generated sources of resources have it, so it is not part of the published schemas.
+    backends: SkipJsonSchema[PortBackends | None] = Field(default=None, exclude_if=lambda backends: backends is None)
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:
@@ -339,6 +360,11 @@ class Component(Value):
     def privileged_capabilities(self) -> tuple[str, ...]:
         """The requested Linux capabilities that only a user's override can grant."""
         return tuple(name for name in self.capabilities if name not in UNPRIVILEGED_CAPABILITIES)
+
+    @property
+    def is_address_only(self) -> bool:
+        """Whether the instances of other components serve all its ports, so that it needs none of its own."""
+        return bool(self.ports) and all(port.backends for port in self.ports)
 
     @property
     def rollout_obstacle(self) -> str:

@@ -35,6 +35,7 @@ MODELS: dict[str, type[BaseModel]] = {
 }
 SET_BY_PLANNING = {
     "volume": {"key"},
+    "port": {"backends"},
     "build": {"nonce", "secret_versions"},
     "component": {"image_volumes", "image_pin", "quorum"},
 }
