@@ -1,0 +1,95 @@
+"""The state of a replicated resource, read from its members."""
+
+import asyncio
+from collections.abc import Sequence
+
+from pydantic import ValidationError
+
+from iarnet.errors import Conflict, IarnetError
+from iarnet.models.instance import Instance
+from iarnet.models.replication import MemberStatus, ReplicationStatus
+from iarnet.models.resource_type import RESOURCE_COMPONENT, ReplicationTemplate
+from iarnet.providers.base import Providers
+from iarnet.providers.capabilities import require_exec
+from iarnet.providers.exec_result import collect_exec_result
+from iarnet.store.base import Store
+
+_STATUS_TIMEOUT_S = 20.0
+# One answer is usually enough, and each costs a process in the member.
+_HEAD_START_S = 4.0
+
+
+async def list_member_instances(store: Store, app: str) -> list[Instance]:
+    """Return the instances of a resource's members that run on a reachable provider, ordered by member."""
+    lost = {state.info.id for state in await store.providers.list_states() if state.status == "unreachable"}
+    members = (each for each in await store.instances.list(app=app) if each.component != RESOURCE_COMPONENT)
+    running = (each for each in members if each.state == "running" and each.provider_id not in lost)
+    return sorted(running, key=lambda each: (each.component, -each.epoch))
+
+
+async def read_replication_status(
+    providers: Providers, members: Sequence[Instance], template: ReplicationTemplate, *, first: str = ""
+) -> ReplicationStatus:
+    """Ask members for the status of their cluster, and return the most complete answer.
+
+    A member that is cut off knows only about itself, so unless one reports that writes are accepted, all are asked.
+
+    Args:
+        providers: The providers of the members.
+        members: The result of `list_member_instances`.
+        template: The `replication` section of the resource's type.
+        first: The member to ask before the others, such as the last known primary.
+
+    Returns:
+        If no member answers, a status without a quorum that says so.
+    """
+    answers: list[ReplicationStatus] = []
+    ordered = sorted(members, key=lambda each: each.component != first)
+    tasks = [asyncio.create_task(_ask(providers, each, template)) for each in ordered[:1]]
+    try:
+        done, _ = await asyncio.wait(tasks, timeout=_HEAD_START_S) if tasks else ((), ())
+        if not any((answer := task.result()) and answer.accepts_writes for task in done):
+            tasks += [asyncio.create_task(_ask(providers, each, template)) for each in ordered[1:]]
+        for pending in asyncio.as_completed(tasks):
+            if answer := await pending:
+                if answer.accepts_writes:
+                    return answer
+                answers.append(answer)
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+    silent = ReplicationStatus(
+        members=tuple(MemberStatus(name=name) for name in dict.fromkeys(each.component for each in members)),
+        has_quorum=False,
+        accepts_writes=False,
+        reason="No member answers.",
+    )
+    return max(answers, key=lambda s: (s.has_quorum, sum(m.state == "running" for m in s.members)), default=silent)
+
+
+async def require_primary(store: Store, providers: Providers, app: str, template: ReplicationTemplate) -> Instance:
+    """Return the instance of a replicated resource's primary, according to its members.
+
+    Raises:
+        Conflict: No primary accepts writes, or this node cannot reach it.
+    """
+    members = await list_member_instances(store, app)
+    status = await read_replication_status(providers, members, template)
+    name = status.primary.name if status.primary and status.accepts_writes else None
+    if found := next((each for each in members if each.component == name), None):
+        return found
+    reason = f"The provider of {name} is unreachable." if name else status.reason
+    hint = f"Check its members with `iarnet status {app}`, and try again."
+    raise Conflict(f"{app} has no primary that can be written to. {reason}".strip(), where=app, hint=hint)
+
+
+async def _ask(providers: Providers, member: Instance, template: ReplicationTemplate) -> ReplicationStatus | None:
+    try:
+        async with asyncio.timeout(_STATUS_TIMEOUT_S):
+            session = await require_exec(providers.get(member.provider_id)).execute(member.name, template.status)
+            output = (await collect_exec_result(session)).output
+        # The output includes warnings on stderr.
+        return ReplicationStatus.model_validate_json(output[output.find("{") : output.rfind("}") + 1])
+    except (IarnetError, OSError, ValidationError):
+        return None
