@@ -136,16 +136,21 @@ class LocalActivityOptions(TypedDict, total=False):
     start_to_close_timeout: timedelta
     schedule_to_close_timeout: timedelta
     retry_policy: RetryPolicy
+    local_retry_threshold: timedelta
     cancellation_type: ActivityCancellationType
 
+
+LOCAL_RETRY_THRESHOLD = timedelta(seconds=5)
+"""The longest backoff of a local activity. After a longer one, the retry may run on another worker."""
 
 # An accepted change must start even if the store is unavailable for several minutes.
 LOCAL_ACTIVITY_OPTIONS: LocalActivityOptions = {
     "start_to_close_timeout": timedelta(minutes=1),
     "schedule_to_close_timeout": timedelta(minutes=10),
     "retry_policy": RetryPolicy(
-        initial_interval=timedelta(milliseconds=100), maximum_interval=timedelta(seconds=5), maximum_attempts=0
+        initial_interval=timedelta(milliseconds=100), maximum_interval=LOCAL_RETRY_THRESHOLD, maximum_attempts=0
     ),
+    "local_retry_threshold": LOCAL_RETRY_THRESHOLD,
     "cancellation_type": ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
 }
 # A longer deadline, because a change whose result is never recorded would appear to run forever.

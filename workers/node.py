@@ -1,7 +1,10 @@
-"""The composition root: runs a whole node, or only its API or worker, in one process.
+"""The composition root: runs one process of a node, as its leader or as a follower (decision 0342).
 
 `workers.adapters` creates the shared objects, and `workers.wiring` lists what each domain runs. This module only
 orders the startup. The shutdown is its reverse.
+
+The leader runs the whole node. A follower runs no Temporal worker, because even local activities need the leader's
+providers, gateways and network.
 """
 
 import asyncio
@@ -11,30 +14,36 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from typing import Any
 from urllib.parse import urlsplit
 
 import structlog
 from temporalio.client import Interceptor, WorkflowExecution
+from temporalio.service import RPCError
 
+from api.context import ApiContext
 from iarnet.config.settings import LoadedSettings, Settings
-from iarnet.errors import PrerequisiteMissing
+from iarnet.errors import PrerequisiteMissing, StoreUnavailable
+from iarnet.models.node_process import ProcessRole
 from iarnet.monitoring.node_log import logging
 from iarnet.providers.base import Provider
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.connection_limits import raise_descriptor_limit
+from iarnet.runtime.fence import Fence
 from iarnet.runtime.local_health import NodeEventLoop
 from workers import pools
 from workers.adapters.local import open_local_adapters
 from workers.adapters.node import NodeAdapters, open_node_adapters
+from workers.adapters.process import ProcessAdapters, open_process_adapters
 from workers.adapters.services import open_service_registry
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_certificates import generate_certificate
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
 from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 from workers.process.grpc_server import GrpcServers, LateApiContext, run_in_background
+from workers.process.leadership import Term
 from workers.process.node_mode import NodeEnvironment
-from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import ensure_gossip, start_missing_workflows
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 from workers.temporal import log_forwarding
@@ -48,6 +57,7 @@ from workers.wiring.base import Wiring, enter_stage
 from workers.wiring.data import wire_data
 from workers.wiring.federation import wire_federation
 from workers.wiring.inference import wire_inference
+from workers.wiring.leadership import wire_leadership
 from workers.wiring.monitoring import wire_monitoring
 from workers.wiring.network import wire_network
 from workers.wiring.planning import wire_planning
@@ -72,6 +82,7 @@ _WIRING_FUNCTIONS = (
     wire_federation,
     wire_inference,
     wire_versioning,
+    wire_leadership,
 )
 
 log = structlog.get_logger()
@@ -84,10 +95,12 @@ class RunningNode:
     Attributes:
         url: Base URL of the API; empty for a worker.
         token: The API token.
+        life: Ends early if the process cannot go on. The block of `run_node` should then end, and raises the error.
     """
 
     url: str
     token: str
+    life: asyncio.Task[None]
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -107,41 +120,26 @@ async def run_node(
     extra_providers: Sequence[Provider] = (),
     environment: NodeEnvironment = NodeEnvironment(),
 ) -> AsyncIterator[RunningNode]:
-    """Run a node for the duration of the block, and shut it down cleanly.
+    """Run a process of a node for the duration of the block, and shut it down cleanly.
 
     The caller must hold the data directory lock and have resolved the mode and role in `settings`. `extra_providers`
     are attached in addition to the detected and registered ones.
     """
     async with AsyncExitStack() as stack:
-        local = await open_local_adapters(stack, settings, role, environment, utc_now)
+        process = await open_process_adapters(stack, settings, role, environment, utc_now)
         if settings.is_self_signed:
             await asyncio.to_thread(generate_certificate, settings, utc_now())
-        node = await open_node_adapters(stack, local, await _connect_temporal(stack, settings))
-        domains = [wire(node) for wire in _WIRING_FUNCTIONS]
-        await enter_stage(stack, node.runner, domains, "process")
-        recovery, url = StaleActivityRecovery(node.client), ""
-        health_watches: Sequence[WorkflowExecution] = ()
-        if role != "api":
-            await _attach_providers(stack, node, extra_providers)
-            await _start_workers(stack, node, domains)
-            await enter_stage(stack, node.runner, domains, "workers")
-            health_watches = await _recover(node, recovery)
-            await enter_stage(stack, node.runner, domains, "recovered")
-        if role != "worker":
-            api = LateApiContext()
-            servers = create_grpc_servers(node, api)
-            if role == "node":
-                await stack.enter_async_context(await asyncio.to_thread(_create_network, node, domains, servers))
-                await enter_stage(stack, node.runner, domains, "network")
-            else:
-                await stack.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
-            await enter_stage(stack, node.runner, domains, "api")
-            url = await _start_api(stack, node, api)
-        # Health watches are recovered last: there are many, and they are rarely busy.
-        stack.callback(asyncio.create_task(recovery.recover_slowly(health_watches)).cancel)
-        log.info("ready", role=role, url=url, node=settings.node_name)
-        yield RunningNode(url, node.token)
-        log.info("stopping")
+        await stack.enter_async_context(process.leadership.run())
+        ready: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+        life = asyncio.create_task(_lead_or_follow(process, extra_providers, ready))
+        try:
+            await asyncio.wait(list[asyncio.Future[Any]]((ready, life)), return_when=asyncio.FIRST_COMPLETED)
+            if ready.done():
+                yield RunningNode(ready.result(), process.token, life)
+                log.info("stopping")
+        finally:
+            process.leadership.stop()
+            await life
 
 
 def utc_now() -> datetime:
@@ -167,12 +165,98 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
             print("               Temporal:     `iarnet node temporal ui` opens its web UI", flush=True)
         if node.url and (exposure := describe_exposure(settings)):
             print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr, flush=True)
+        node.life.add_done_callback(lambda _: stop_requested.set())
         await stop_requested.wait()
 
 
-async def _connect_temporal(stack: AsyncExitStack, settings: Settings) -> TemporalConnection:
+async def _lead_or_follow(
+    process: ProcessAdapters, extra_providers: Sequence[Provider], ready: asyncio.Future[str]
+) -> None:
+    """Lead whenever this process holds the lease, and otherwise follow. `ready` gets the API's first URL."""
+    leadership = process.leadership
+
+    def report_ready(url: str) -> None:
+        log.info("ready", role=process.role, url=url, node=process.settings.node_name, leads=bool(leadership.term))
+        if not ready.done():
+            ready.set_result(url)
+
+    while not leadership.is_stopping:
+        async with AsyncExitStack() as following:
+            if leadership.term is None:
+                report_ready(await _follow(following, process))
+            if (term := await leadership.wait_for_term()) is None:
+                return
+            try:
+                with term.fence.apply():
+                    async with AsyncExitStack() as leading:
+                        report_ready(await _lead(leading, following, process, term, extra_providers))
+                        await term.ended.wait()
+            except Exception as error:
+                is_outage = isinstance(error, (StoreUnavailable, PrerequisiteMissing, RPCError))
+                if not (term.fence.is_closed or (is_outage and ready.done())):
+                    raise
+                log.warning("leadership ended with an error", problem=repr(error))
+                await leadership.resign(has_failed=not term.ended.is_set())
+            else:
+                await leadership.resign()
+
+
+async def _follow(stack: AsyncExitStack, process: ProcessAdapters) -> str:
+    """Start what a follower runs until `stack` closes, and return the URL of its API, or "" for a worker."""
+    if process.role != "api":
+        return ""
+    settings = process.settings
+    local = await open_local_adapters(stack, process, Term(Fence(0)))
+    node = await open_node_adapters(stack, local, await _connect_temporal(stack, settings, 0))
+    domains, api = [wire(node) for wire in _WIRING_FUNCTIONS], LateApiContext()
+    await enter_stage(stack, node.runner, domains, "process")
+    await stack.enter_async_context(run_in_background(create_grpc_servers(node, api).serve_analysis(), "gRPC server"))
+    registry = await stack.enter_async_context(open_service_registry(settings, node.store, node.runner, node.clock))
+    api.context = create_api_context(node, registry)
+    return await _serve_api(stack, node, api.context)
+
+
+async def _lead(
+    stack: AsyncExitStack,
+    following: AsyncExitStack,
+    process: ProcessAdapters,
+    term: Term,
+    extra_providers: Sequence[Provider],
+) -> str:
+    """Start the whole node until `stack` closes, and return the URL of its API, or "" for a worker.
+
+    `following` holds the ports of a follower. It is closed just before the leader needs them.
+    """
+    settings = process.settings
+    log.info("leading", epoch=term.fence.epoch, process=process.leadership.process.name)
+    local = await open_local_adapters(stack, process, term)
+    node = await open_node_adapters(stack, local, await _connect_temporal(stack, settings, term.fence.epoch))
+    domains = [wire(node) for wire in _WIRING_FUNCTIONS]
+    await enter_stage(stack, node.runner, domains, "process")
+    await _attach_providers(stack, node, extra_providers)
+    await _start_workers(stack, node, domains)
+    await enter_stage(stack, node.runner, domains, "workers")
+    recovery = StaleActivityRecovery(node.client)
+    health_watches = await _recover(node, recovery)
+    await enter_stage(stack, node.runner, domains, "recovered")
+    api = LateApiContext()
+    servers = create_grpc_servers(node, api)
+    await stack.enter_async_context(await asyncio.to_thread(_create_network, node, domains, servers))
+    await enter_stage(stack, node.runner, domains, "network")
+    await enter_stage(stack, node.runner, domains, "api")
+    await node.supervisor.wait_for_host_providers()
+    registry = await stack.enter_async_context(open_service_registry(settings, node.store, node.runner, node.clock))
+    api.context = create_api_context(node, registry)
+    await following.aclose()
+    url = "" if process.role == "worker" else await _serve_api(stack, node, api.context)
+    # Health watches are recovered last: there are many, and they are rarely busy.
+    stack.callback(asyncio.create_task(recovery.recover_slowly(health_watches)).cancel)
+    return url
+
+
+async def _connect_temporal(stack: AsyncExitStack, settings: Settings, epoch: int) -> TemporalConnection:
     interceptors = [AdaptiveTimeoutInterceptor(), *await _start_tracing(stack, settings)]
-    identity = new_worker_identity(settings.node_name)
+    identity = new_worker_identity(settings.node_name, epoch)
     return await stack.enter_async_context(connect_temporal(settings, identity, interceptors))
 
 
@@ -202,23 +286,23 @@ async def _attach_providers(stack: AsyncExitStack, node: NodeAdapters, extra_pro
     for provider in extra_providers:
         await node.supervisor.attach_existing(provider)
     await stack.enter_async_context(node.supervisor.supervise(node.runner))
-    if node.role == "node":
-        await stack.enter_async_context(node.peer_providers.supervise())
+    await stack.enter_async_context(node.peer_providers.supervise())
 
 
 async def _start_workers(stack: AsyncExitStack, node: NodeAdapters, domains: Sequence[Wiring]) -> None:
     name, build_id = node.settings.node_name, node.settings.temporal.build_id
-    pool = pools.create_workers(node.client, name, pools.merge_activities(domains), node.secrets, build_id)
-    await stack.enter_async_context(pools.run_workers(pool))
+    fence = node.term.fence if node.leadership.is_shared else None
+    pool = pools.create_workers(node.client, name, pools.merge_activities(domains), node.secrets, build_id, fence)
+    await stack.enter_async_context(pools.run_workers(pool, fence))
 
 
 async def _recover(node: NodeAdapters, recovery: StaleActivityRecovery) -> Sequence[WorkflowExecution]:
     """Recover the previous process's work, except for the health watches, which are returned."""
+    await node.term.fence.confirm()
     settings, runs = node.settings, await recovery.list_open_runs()
     await recovery.recover([run for run in runs if run.workflow_type != "HealthWatch"])
     await start_missing_workflows(node.client, node.store, node.watches, {run.id for run in runs})
-    if node.role == "node":
-        await ensure_gossip(node.client, settings.node_name, runs, is_only_node=not settings.temporal.address)
+    await ensure_gossip(node.client, settings.node_name, runs, is_only_node=not settings.temporal.address)
     return [run for run in runs if run.workflow_type == "HealthWatch"]
 
 
@@ -234,12 +318,9 @@ def _create_network(
     return open_network(node.settings, node.store, servers, node.clock, node.network, node.peer_providers.refresh)
 
 
-async def _start_api(stack: AsyncExitStack, node: NodeAdapters, api: LateApiContext) -> str:
+async def _serve_api(stack: AsyncExitStack, node: NodeAdapters, context: ApiContext) -> str:
     """Serve the HTTP API until the stack closes, and return its URL."""
     settings = node.settings
-    await node.supervisor.wait_for_host_providers()
-    registry = await stack.enter_async_context(open_service_registry(settings, node.store, node.runner, node.clock))
-    api.context = create_api_context(node, registry)
-    url = await stack.enter_async_context(run_api_server(settings, api.context, node.role))
+    url = await stack.enter_async_context(run_api_server(settings, context, node.role))
     stack.enter_context(publish_address(settings.address_file, url))
     return url

@@ -16,7 +16,9 @@ from temporalio.worker import Worker
 from activities.errors import ActivityFailureInterceptor
 from activities.event_deduplication import EventDeduplicationInterceptor
 from activities.options import SHARED_TASK_QUEUE, build_task_queue, node_task_queue, provider_watch_task_queue
+from iarnet.runtime.fence import Fence
 from iarnet.secrets.base import SecretStore
+from workers.recovery.takeover import ActivityFenceInterceptor
 from workers.temporal import versioning
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
@@ -32,8 +34,8 @@ class ActivityGroups:
     """A node's activities, grouped by task queue.
 
     Attributes:
-        shared: Need only the store, so any node can run them.
-        node_local: Use resources that only this node can reach.
+        shared: Run on the task queue of the workflows, or as local activities.
+        node_local: Run on the node's own task queue.
     """
 
     shared: Sequence[Any] = ()
@@ -53,7 +55,12 @@ def merge_activities(groups: Sequence[ActivityGroups]) -> ActivityGroups:
 
 
 def create_workers(
-    client: Client, node: str, activities: ActivityGroups, secrets: SecretStore, build_id: str = ""
+    client: Client,
+    node: str,
+    activities: ActivityGroups,
+    secrets: SecretStore,
+    build_id: str = "",
+    fence: Fence | None = None,
 ) -> list[Worker]:
     """Create the workers of the shared task queue, which runs the workflows, and of this node's own queues.
 
@@ -62,6 +69,7 @@ def create_workers(
     """
     common: dict[str, Any] = {
         "interceptors": [
+            *([ActivityFenceInterceptor(fence)] if fence else []),
             ActivityFailureInterceptor(secrets),
             EventDeduplicationInterceptor(),
             WorkflowFailureInterceptor(),
@@ -108,10 +116,21 @@ def create_workers(
 
 
 @asynccontextmanager
-async def run_workers(pool: Sequence[Worker]) -> AsyncIterator[None]:
-    """Run the workers for the duration of the block, then shut them down concurrently."""
+async def run_workers(pool: Sequence[Worker], fence: Fence | None = None) -> AsyncIterator[None]:
+    """Run the workers for the duration of the block, then shut them down concurrently.
+
+    They also shut down as soon as `fence` closes, so that they take no more of the next leader's tasks.
+    """
+
+    async def shut_down(after: Fence | None = None) -> None:
+        if after:
+            await after.wait_closed()
+        await asyncio.gather(*(worker.shutdown() for worker in pool))
+
     async with AsyncExitStack() as stack:
         for worker in pool:
             await stack.enter_async_context(worker)
+        if fence:
+            stack.callback(asyncio.create_task(shut_down(fence)).cancel)
         yield
-        await asyncio.gather(*(worker.shutdown() for worker in pool))
+        await shut_down()

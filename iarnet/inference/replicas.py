@@ -37,7 +37,7 @@ _UNCHECKED: _State = ("starting", "It has not answered yet.")
 class ReplicaPool:
     """Implements `LocalReplicas`. Each process checks the servers itself, because it has its own route to them.
 
-    `offered` is `agent.supported_models`. With `records_health`, changed results are written to the resources.
+    `offered` is `agent.supported_models`.
 
     Attributes:
         controller: Follows the store and checks the servers. It is idle while there are none.
@@ -53,7 +53,6 @@ class ReplicaPool:
         clock: Clock,
         node: str,
         offered: Collection[str] = (),
-        records_health: bool = True,
     ) -> None:
         self.providers = providers
         self._store = store
@@ -62,7 +61,6 @@ class ReplicaPool:
         self._clock = clock
         self._node = node
         self._offered = offered
-        self._records_health = records_health
         self._servers: dict[str, _CheckedServer] = {}
         self._retired: set[_CheckedServer] = set()
         self._serials = count()
@@ -182,7 +180,7 @@ class ReplicaPool:
         await checked.check(self._secrets)
         server = checked.server
         result = (checked.problem, () if server.model else tuple(checked.models))
-        if not self._records_health or result == checked.recorded or self._servers.get(server.name) is not checked:
+        if result == checked.recorded or self._servers.get(server.name) is not checked:
             return
         health = ResourceHealth(is_healthy=not result[0], message=result[0], models=result[1], since=self._clock())
 

@@ -24,7 +24,8 @@ class NodeProcess(Value):
         build_id: Its `temporal.build_id`.
         temporal_id: Identifies the Temporal cluster and namespace that it uses.
         key_id: A fingerprint of its encryption key.
-        identity: Its worker identity in Temporal, which differs for each start.
+        token_id: A fingerprint of its API token.
+        is_candidate: Whether it is ready to take the lead.
         heartbeat_at: The time of its last heartbeat, by the database's clock. On SQLite, that is its start.
         is_leader: Whether it holds the lease.
     """
@@ -38,10 +39,16 @@ class NodeProcess(Value):
     build_id: str = ""
     temporal_id: str = ""
     key_id: str = ""
-    identity: str = ""
+    token_id: str = ""
+    is_candidate: bool = False
     started_at: datetime
     heartbeat_at: datetime
     is_leader: bool = False
+
+    @property
+    def build_number(self) -> tuple[int, ...]:
+        """Its `build_id` for comparisons; the lowest if it has none."""
+        return tuple(map(int, self.build_id.split("."))) if self.build_id else ()
 
     def is_lost(self, now: datetime) -> bool:
         """Return whether its last heartbeat is older than the lease at `now`. This is for display, not for safety."""
@@ -66,10 +73,12 @@ class NodeRecord(Value):
     Attributes:
         name: The node's name, or "" before the first start.
         engine_id: The ID of the engine that is the provider `local-docker`, or "" if there is none yet.
+        gateway_dir: The directory of the Envoy that was last started on that engine's machine.
     """
 
     name: str = ""
     engine_id: str = ""
+    gateway_dir: str = ""
 
 
 class ProcessTable(Value):

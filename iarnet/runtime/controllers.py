@@ -25,7 +25,6 @@ STUCK_AFTER_S = 600.0
 """A controller is also failing once a pass has taken this long."""
 
 _FIRST_RETRY_S, _MAX_RETRY_S = 1.0, 10.0
-_STANDBY_INTERVAL_S = 5.0
 
 KeyedPass = Callable[[], Awaitable[float | None]]
 """A pass for one provider, application or receiver. It returns the seconds until its next one, or None if done."""
@@ -76,20 +75,14 @@ class ControllerStatus:
 
 
 class Coordinator(Protocol):
-    """The part of `iarnet.store.base.Store` that wakes controllers and selects their process."""
+    """The part of `iarnet.store.base.Store` that wakes controllers."""
 
     def watch_changes(self) -> AsyncGenerator[Collection[tuple[str, str]] | None, None]:
         """Yield the kinds and names of what has changed, or None if anything may have."""
 
-    async def try_lock(self, name: str) -> bool:
-        """Take or keep a lock, and return whether this process holds it."""
-
-    async def unlock(self, name: str) -> None:
-        """Release a lock if this process holds it."""
-
 
 class ControllerRunner:
-    """Runs the controllers of a process. Without a store, no notice wakes them, and all of them run here."""
+    """Runs the controllers of a process. Without a store, no notice wakes them."""
 
     def __init__(self, store: Coordinator | None = None) -> None:
         self._store = store
@@ -99,7 +92,7 @@ class ControllerRunner:
     @asynccontextmanager
     async def run(self, *controllers: Controller) -> AsyncIterator[None]:
         """Run controllers during the block, then cancel their passes and wait for them. Blocks may be nested."""
-        loops = [_ControllerLoop(each, self._store if each.scope == "store" else None) for each in controllers]
+        loops = [_ControllerLoop(each) for each in controllers]
         tasks = [asyncio.create_task(loop.run(), name=loop.controller.name) for loop in loops]
         if self._store and (self._watch is None or self._watch.done()):
             self._watch = asyncio.create_task(self._watch_changes(self._store))
@@ -159,9 +152,8 @@ class _Attempts:
 
 
 class _ControllerLoop:
-    def __init__(self, controller: Controller, locks: Coordinator | None) -> None:
+    def __init__(self, controller: Controller) -> None:
         self.controller = controller
-        self._locks = locks
         self._attempts = _Attempts()
         self._errors = 0
         self._is_notified = False
@@ -205,16 +197,7 @@ class _ControllerLoop:
                     self._pause = None
 
     async def _reconcile(self) -> float | None:
-        name = self.controller.name
-        if self._locks and not await self._locks.try_lock(name):
-            self._run_keys({})
-            return _STANDBY_INTERVAL_S
-        try:
-            result = await self.controller.reconcile()
-        except Exception:
-            if self._locks:  # the cause may be limited to this process
-                await self._locks.unlock(name)
-            raise
+        result = await self.controller.reconcile()
         if not isinstance(result, Mapping):
             return result
         self._run_keys(result)

@@ -51,14 +51,6 @@ class AccessDatabase:
         """Watch the underlying database."""
         return self._database.watch_changes()
 
-    async def try_lock(self, name: str) -> bool:
-        """Take or keep a lock of the underlying database."""
-        return await self._database.try_lock(name)
-
-    async def unlock(self, name: str) -> None:
-        """Release a lock of the underlying database."""
-        await self._database.unlock(name)
-
     async def aclose(self) -> None:
         """Close the underlying database."""
         await self._database.aclose()

@@ -300,15 +300,5 @@ class Store(Protocol):
         """
         ...
 
-    async def try_lock(self, name: str) -> bool:
-        """Take or keep a lock among the database's processes, and return whether this one holds it.
-
-        A process loses its locks when it exits, is disconnected, or has not called this for a while.
-        """
-        ...
-
-    async def unlock(self, name: str) -> None:
-        """Release a lock if this process holds it. Never raises `StoreUnavailable`."""
-
     async def aclose(self) -> None:
         """Close the database connections."""

@@ -54,16 +54,6 @@ class Database(Protocol):
         """Yield None once the watch is established, then the subjects of the writes that any process commits."""
         ...
 
-    async def try_lock(self, name: str) -> bool:
-        """Take or keep a lock among the database's processes, and return whether this one holds it.
-
-        A process loses its locks when it exits, is disconnected, or has not called this for a while.
-        """
-        ...
-
-    async def unlock(self, name: str) -> None:
-        """Release a lock if this process holds it. Never raises `StoreUnavailable`."""
-
     async def aclose(self) -> None:
         """Close all connections."""
 

@@ -10,12 +10,13 @@ from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.lease_rows import read_leases, select_for_update
 from iarnet.store.metering import meter_existing_leases
+from iarnet.store.processes import format_session_name
 from iarnet.store.schema_upgrade import upgrade_schema
 from iarnet.store.sql import SqlStore
 from iarnet.store.sqlite import SqliteDatabase
 
 
-async def open_store(url: str, clock: Clock) -> SqlStore:
+async def open_store(url: str, clock: Clock, *, process_id: str = "") -> SqlStore:
     """Open the store and migrate its schema to this version.
 
     A missing SQLite file is created with mode 0600, because it holds encrypted secrets.
@@ -23,13 +24,14 @@ async def open_store(url: str, clock: Clock) -> SqlStore:
     Args:
         url: `sqlite:///path` or `postgresql://user:password@host/name`.
         clock: Returns the current timezone-aware time.
+        process_id: Lets the node's other processes end the sessions of this one if it is lost.
 
     Raises:
         InvalidConfig: The URL is unsupported, or the schema is from an incompatible version.
         StoreUnavailable: The database does not respond.
         PrerequisiteMissing: The SQLite file cannot be created.
     """
-    database = open_database(url)
+    database = open_database(url, process_id)
     try:
         await database.write(lambda connection: _upgrade(connection, clock))
     except BaseException:
@@ -38,7 +40,7 @@ async def open_store(url: str, clock: Clock) -> SqlStore:
     return SqlStore(database, clock)
 
 
-def open_database(url: str) -> Database:
+def open_database(url: str, process_id: str = "") -> Database:
     """Open a database without migrating it. Errors are those of `open_store`."""
     try:
         parsed = make_url(url)
@@ -48,7 +50,7 @@ def open_database(url: str) -> Database:
         case "sqlite":
             return _open_sqlite(parsed)
         case "postgresql" | "postgres":
-            return _open_postgresql(parsed)
+            return _open_postgresql(parsed, process_id)
         case other:
             raise _invalid_url_error(f"database_url uses the unsupported database {other}.")
 
@@ -74,13 +76,13 @@ def _open_sqlite(url: URL) -> Database:
     return SqliteDatabase(url.set(drivername="sqlite"))
 
 
-def _open_postgresql(url: URL) -> Database:
+def _open_postgresql(url: URL, process_id: str) -> Database:
     """Open PostgreSQL, translating libpq's `sslmode` parameter for asyncpg."""
     # Imported lazily: most nodes use SQLite, and the driver would slow down every start.
     from iarnet.store.postgresql import PostgresDatabase
 
     query = {("ssl" if key == "sslmode" else key): value for key, value in url.query.items()}
-    return PostgresDatabase(url.set(drivername="postgresql+asyncpg", query=query))
+    return PostgresDatabase(url.set(drivername="postgresql+asyncpg", query=query), format_session_name(process_id))
 
 
 def _invalid_url_error(message: str) -> InvalidConfig:

@@ -6,10 +6,10 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
 from typing import Any, TypeVar, cast
 
-from sqlalchemy import URL, Connection, Engine, NullPool, TextClause, event, text
+from sqlalchemy import URL, Connection, Engine, NullPool, event
 from sqlalchemy.dialects.postgresql import insert
 from sqlalchemy.exc import DBAPIError, InvalidatePoolError
-from sqlalchemy.ext.asyncio import AsyncConnection, create_async_engine
+from sqlalchemy.ext.asyncio import create_async_engine
 
 from iarnet.errors import StoreUnavailable
 from iarnet.models.change_notice import MAX_BATCH_SIZE, ChangeBatch, ChangeNotice, SubjectKind
@@ -31,22 +31,17 @@ _PING_AFTER_IDLE_S = 1.0
 _CHANGES_CHANNEL = "iarnet_changes"
 _WATCH_PING_INTERVAL_S = 15.0
 
-_TRY_LOCK = text("SELECT pg_try_advisory_lock(hashtextextended(:name, 0))")
-_UNLOCK = text("SELECT pg_advisory_unlock(hashtextextended(:name, 0))")
-_PING = text("SELECT true")
-# The server frees the locks of a frozen or unreachable process. The first setting needs PostgreSQL 14.
-_LIMIT_SILENCE = text(
-    "SELECT set_config(name, '30s', false) FROM pg_settings "
-    "WHERE name IN ('idle_session_timeout', 'tcp_keepalives_idle', 'tcp_user_timeout')"
-)
-
 
 class PostgresDatabase:
-    """`Database` on PostgreSQL. It is bound to the event loop that first uses it."""
+    """`Database` on PostgreSQL. It is bound to the event loop that first uses it.
 
-    def __init__(self, url: URL) -> None:
+    `application_name` marks its sessions in `pg_stat_activity`.
+    """
+
+    def __init__(self, url: URL, application_name: str = "iarnet") -> None:
         self._url = url
-        pool = {"pool_size": POOL_SIZE, "max_overflow": 0}
+        session = {"server_settings": {"application_name": application_name}}
+        pool = {"pool_size": POOL_SIZE, "max_overflow": 0, "connect_args": session}
         self._engine = create_async_engine(url, execution_options={DIALECT_INSERT_OPTION: insert}, **pool)
         _ping_idle_connections(self._engine.sync_engine)
         self._autocommit = self._engine.execution_options(isolation_level="AUTOCOMMIT")
@@ -55,11 +50,8 @@ class PostgresDatabase:
         self._serializable_lock = asyncio.Lock()
         timeouts = {"timeout": _WATCH_PING_INTERVAL_S, "command_timeout": _WATCH_PING_INTERVAL_S}
         self._unpooled = create_async_engine(
-            url, poolclass=NullPool, isolation_level="AUTOCOMMIT", connect_args=timeouts
+            url, poolclass=NullPool, isolation_level="AUTOCOMMIT", connect_args=session | timeouts
         )
-        self._session: AsyncConnection | None = None
-        self._session_lock = asyncio.Lock()
-        self._held_locks: set[str] = set()
 
     async def read(self, work: Callable[[Connection], T]) -> T:
         """Run `work` in autocommit mode. Each statement sees its own snapshot, as in READ COMMITTED."""
@@ -129,49 +121,9 @@ class PostgresDatabase:
                         # A lost connection is otherwise as silent as an idle database.
                         await connection.exec_driver_sql("SELECT 1")
 
-    async def try_lock(self, name: str) -> bool:
-        """Take a session-level advisory lock, or check that the session which holds it is alive."""
-        async with self._session_lock:
-            if self._session:
-                with suppress(StoreUnavailable):  # the server may have ended an idle session
-                    return await self._take_lock(name)
-            return await self._take_lock(name)
-
-    async def unlock(self, name: str) -> None:
-        """Release an advisory lock. A failure ends the session, which releases it too."""
-        async with self._session_lock:
-            if name in self._held_locks:
-                self._held_locks.remove(name)
-                with suppress(StoreUnavailable):
-                    await self._query_session(_UNLOCK, name)
-
     async def aclose(self) -> None:
-        """Release the locks, and dispose of the connection pool."""
-        await self._end_session()
+        """Dispose of the connection pool."""
         await self._engine.dispose()
-
-    async def _take_lock(self, name: str) -> bool:
-        # Taking a lock twice would require releasing it twice.
-        if await self._query_session(_PING if name in self._held_locks else _TRY_LOCK, name):
-            self._held_locks.add(name)
-        return name in self._held_locks
-
-    async def _query_session(self, query: TextClause, name: str) -> bool:
-        try:
-            with translate_database_errors(self._url):
-                if self._session is None:
-                    self._session = await self._unpooled.connect()
-                    await self._session.execute(_LIMIT_SILENCE)
-                return bool(await self._session.scalar(query, {"name": f"iarnet {name}"}))
-        except BaseException:
-            await self._end_session()
-            raise
-
-    async def _end_session(self) -> None:
-        session, self._session, self._held_locks = self._session, None, set()
-        if session:
-            await session.invalidate()
-            await session.close()
 
 
 def _ping_idle_connections(engine: Engine) -> None:

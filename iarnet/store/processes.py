@@ -2,7 +2,7 @@
 
 from datetime import datetime
 
-from sqlalchemy import Connection, func, select, update
+from sqlalchemy import Connection, func, select, text, update
 
 from iarnet.models.node_process import LeaderLease, NodeProcess, NodeRecord, ProcessTable
 from iarnet.store.base import Clock
@@ -13,6 +13,17 @@ from iarnet.store.tables import leader_lease, node_processes
 _FREE_LEASE = {"only": 1, "holder": "", "epoch": 0, "node": NodeRecord()}
 _LEASE = select(leader_lease)
 _PROCESSES = select(node_processes.c.process)
+# A process that is paused while it holds the lease's lock would block the heartbeats through which it is found lost.
+_LIMIT_PAUSE = text("SET LOCAL idle_in_transaction_session_timeout = '3s'")
+_DISCONNECT = text(
+    "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+    "WHERE application_name = :name AND datname = current_database() AND usename = current_user"
+)
+
+
+def format_session_name(process_id: str) -> str:
+    """Return the `application_name` of a process's PostgreSQL sessions."""
+    return f"iarnet {process_id}".strip()
 
 
 class SqlProcessRepository:
@@ -33,6 +44,7 @@ class SqlProcessRepository:
         """Upsert the process's row."""
 
         def work(connection: Connection) -> ProcessTable:
+            _limit_pause(connection)
             connection.execute(_LEASE.with_for_update(read=True))
             now = self._now(connection)
             stored = process.model_copy(update={"heartbeat_at": now, "is_leader": False})
@@ -57,8 +69,31 @@ class SqlProcessRepository:
 
     async def release(self, epoch: int) -> None:
         """Clear the holder."""
-        statement = update(leader_lease).where(leader_lease.c.epoch == epoch).values(holder="")
-        await self._database.write(lambda connection: connection.execute(statement))
+
+        def work(connection: Connection) -> None:
+            _limit_pause(connection)
+            connection.execute(update(leader_lease).where(leader_lease.c.epoch == epoch).values(holder=""))
+
+        await self._database.write(work)
+
+    async def disconnect(self, process_id: str) -> None:
+        """Terminate the process's backends. SQLite has none."""
+
+        def work(connection: Connection) -> None:
+            if connection.dialect.name == "postgresql":
+                connection.execute(_DISCONNECT, {"name": format_session_name(process_id)})
+
+        await self._database.read(work)
+
+    async def forget_engine(self) -> None:
+        """Clear the engine's ID in the lease's row."""
+
+        def work(connection: Connection) -> None:
+            _lock_lease(connection)
+            node = connection.execute(_LEASE).one().node.model_copy(update={"engine_id": ""})
+            connection.execute(update(leader_lease).values(node=node))
+
+        await self._database.write(work)
 
     async def remove(self, process_id: str) -> None:
         """Delete the process's row."""
@@ -69,7 +104,7 @@ class SqlProcessRepository:
 
         def merge(stored: NodeRecord) -> NodeRecord:
             first, second = (node, stored) if replace else (stored, node)
-            return NodeRecord(name=first.name or second.name, engine_id=first.engine_id or second.engine_id)
+            return NodeRecord(**{name: value or getattr(second, name) for name, value in first})
 
         def work(connection: Connection) -> NodeRecord:
             _lock_lease(connection)
@@ -88,7 +123,13 @@ class SqlProcessRepository:
         return now
 
 
+def _limit_pause(connection: Connection) -> None:
+    if connection.dialect.name == "postgresql":
+        connection.execute(_LIMIT_PAUSE)
+
+
 def _lock_lease(connection: Connection) -> None:
+    _limit_pause(connection)
     insert_if_absent(connection, leader_lease, _FREE_LEASE)
     connection.execute(_LEASE.with_for_update())
 

@@ -128,14 +128,6 @@ class SqlStore:
         """Watch what the database's triggers announce."""
         return self._database.watch_changes()
 
-    async def try_lock(self, name: str) -> bool:
-        """Take or keep a lock of the underlying database."""
-        return await self._database.try_lock(name)
-
-    async def unlock(self, name: str) -> None:
-        """Release a lock of the underlying database."""
-        await self._database.unlock(name)
-
     async def aclose(self) -> None:
         """Close the underlying database."""
         await self._database.aclose()

@@ -102,13 +102,6 @@ class SqliteDatabase:
         finally:
             self._watchers.remove(wake)
 
-    async def try_lock(self, name: str) -> bool:
-        """Return True: nodes do not share a SQLite file."""
-        return True
-
-    async def unlock(self, name: str) -> None:
-        """Do nothing."""
-
     async def aclose(self) -> None:
         """Wait for pending transactions and close the connections."""
         for threads in (self._writer, self._readers):

@@ -51,8 +51,8 @@ async def test_waits_for_a_namespace_that_the_server_reports_as_missing(isolated
 
 async def test_recovers_activity_of_a_previous_process_with_the_same_pid(isolated_client: Client) -> None:
     await schedule_activity(isolated_client)
-    await poll_activity(isolated_client, new_worker_identity("node"))
-    await recover_as(isolated_client, new_worker_identity("node"))
+    await poll_activity(isolated_client, new_worker_identity("node", 1))
+    await recover_as(isolated_client, new_worker_identity("node", 1))
     assert await poll_activity(isolated_client, "node@next") == 2
 
 

@@ -9,12 +9,12 @@ from functools import partial
 from pathlib import Path
 
 from iarnet.config.settings import Settings, load_settings
+from iarnet.models.node_process import ProcessRole
 from iarnet.monitoring.node_log import logging
 from iarnet.providers.base import Provider
 from tools.chaos.memory_provider import MemoryProviderProxy
 from workers import node
 from workers.process import data_directory, node_mode, roles
-from workers.process.roles import ProcessRole
 
 PROVIDER_SOCKET_VARIABLE = "IARNET_TEST_PROVIDER_SOCKET"
 """Environment variable with the path of the provider's socket."""

@@ -2,12 +2,15 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from iarnet.config.settings import Settings
-from iarnet.errors import GatewayRefused
+from iarnet.errors import GatewayRefused, StoreUnavailable
+from iarnet.models.node_process import NodeRecord
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.network.base import PeerCalls
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
@@ -19,7 +22,6 @@ from iarnet.traffic.gateway.lazy import LazyGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.noop import NoopGateway
 from iarnet.traffic.gateway.peer import PeerGateway
-from workers.process.node_mode import get_local_provider_id
 
 if TYPE_CHECKING:
     from iarnet.providers.peer.provider import PeerProvider
@@ -51,17 +53,25 @@ class NodeGateways:
 
 @asynccontextmanager
 async def open_local_gateway(
-    settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None = None
+    settings: Settings,
+    store: Store,
+    secrets: SecretStore,
+    mesh: GatewayMesh | None = None,
+    *,
+    has_engine: bool = True,
 ) -> AsyncIterator[Gateway]:
     """Provide the gateway of the node's own machine for the duration of the block.
 
     Envoy keeps running afterward unless it has no services. If the gateway was disabled while Envoy is running, Envoy
-    stays managed until its apps have been redeployed without it.
+    stays managed until its apps have been redeployed without it. Without `has_engine`, that machine is another
+    process's, and its Envoy is left alone.
     """
-    provider_id = get_local_provider_id(settings)
+    provider_id = LOCAL_PROVIDER_ID
     noop = NoopGateway(store.traffic, provider_id)
-    is_enabled = settings.docker.host_network and (
-        settings.gateway.enabled or await _retain_envoy_if_used(settings, store)
+    is_enabled = (
+        has_engine
+        and settings.docker.host_network
+        and (settings.gateway.enabled or await _retain_envoy_if_used(settings, store))
     )
     if not is_enabled:
         yield noop
@@ -74,6 +84,25 @@ async def open_local_gateway(
         stack.push_async_callback(lazy.aclose)
         await lazy.start_if_needed()
         yield lazy
+
+
+@asynccontextmanager
+async def replace_local_envoy(settings: Settings, store: Store) -> AsyncIterator[None]:
+    """Keep the Envoys of several processes on the local engine's machine from sharing its ports.
+
+    The former leader's is stopped on entry. This one's is stopped on exit if another has replaced it meanwhile.
+    """
+    own = settings.data_dir.absolute() / "gateway"
+    former = (await store.processes.read()).node.gateway_dir
+    if former and former != str(own):
+        await _stop_envoy_in(Path(former))
+    await store.processes.initialize_node(NodeRecord(gateway_dir=str(own)), replace=True)
+    try:
+        yield
+    finally:
+        with suppress(StoreUnavailable):
+            if (await store.processes.read()).node.gateway_dir != str(own):
+                await _stop_envoy_in(own)
 
 
 def create_borrowed_domains(settings: Settings, store: Store) -> BorrowedDomains:
@@ -116,10 +145,16 @@ async def _retain_envoy_if_used(settings: Settings, store: Store) -> bool:
     paths = prepare_envoy_paths(settings.data_dir / "gateway")
     if await find_envoy(paths) is None:
         return False
-    if await _is_used(store, get_local_provider_id(settings), include_domains=False):
+    if await _is_used(store, LOCAL_PROVIDER_ID, include_domains=False):
         return True
     await stop_envoy(paths)
     return False
+
+
+async def _stop_envoy_in(directory: Path) -> None:
+    if directory.exists():
+        _, stop_envoy = await asyncio.to_thread(_import_process_control)
+        await stop_envoy(prepare_envoy_paths(directory))
 
 
 async def _start_envoy(

@@ -11,7 +11,9 @@ from iarnet.models.provider import LOCAL_PROCESS_ID, LOCAL_VM_ID, ProviderInfo, 
 from iarnet.providers.base import Provider, SecretReader
 from iarnet.providers.docker.engine_info import parse_architecture
 from workers.adapters.analysis import create_downloader
-from workers.process import node_mode
+
+LOCAL_MACHINE = "local"
+"""`ProviderInfo.machine` of the providers on the node's own machine."""
 
 
 @dataclass(frozen=True)
@@ -31,9 +33,9 @@ class HostProviderCandidate:
 
 
 def list_host_candidates(
-    settings: Settings, owner: str, secrets: SecretReader, config_files: Sequence[Path]
+    settings: Settings, owner: str, secrets: SecretReader, config_files: Sequence[Path], process: str = ""
 ) -> list[HostProviderCandidate]:
-    """Return the node's candidates. `config_files` must be kept from tasks."""
+    """Return the node's candidates. `config_files` must be kept from tasks. See `describe_host_provider`."""
 
     def create_process_provider(info: ProviderInfo) -> Provider:
         from iarnet.providers.process.isolation import detect_isolation
@@ -62,13 +64,13 @@ def list_host_candidates(
 
     return [
         HostProviderCandidate(
-            describe_host_provider(settings, LOCAL_PROCESS_ID, "process", "Processes on this machine"),
+            describe_host_provider(settings, LOCAL_PROCESS_ID, "process", "Processes on this machine", process),
             "tasks.process.enabled",
             settings.tasks.process.enabled,
             lambda info: asyncio.to_thread(create_process_provider, info),
         ),
         HostProviderCandidate(
-            describe_host_provider(settings, LOCAL_VM_ID, "qemu", "Virtual machines on this machine"),
+            describe_host_provider(settings, LOCAL_VM_ID, "qemu", "Virtual machines on this machine", process),
             "tasks.vm.enabled",
             settings.tasks.vm.enabled,
             lambda info: asyncio.to_thread(create_vm_provider, info),
@@ -76,14 +78,21 @@ def list_host_candidates(
     ]
 
 
-def describe_host_provider(settings: Settings, local_id: str, type: ProviderType, name: str) -> ProviderInfo:
-    """Return a candidate's description. With a shared store, `local-process` becomes `process-{node name}`."""
+def describe_host_provider(
+    settings: Settings, local_id: str, type: ProviderType, name: str, process: str = ""
+) -> ProviderInfo:
+    """Return a candidate's description.
+
+    Its tasks cannot move to another machine. So if the leader is not the process after which the node is named,
+    `local-process` becomes `process-{process}`.
+    """
+    is_first = process in ("", settings.node_name)
     return ProviderInfo(
-        id=f"{local_id.removeprefix('local-')}-{settings.node_name}"[:63] if settings.shares_store else local_id,
+        id=local_id if is_first else f"{local_id.removeprefix('local-')}-{process}"[:63],
         name=name,
         type=type,
         home=settings.node_name,
-        machine=node_mode.get_machine_id(settings),
+        machine=LOCAL_MACHINE if is_first else process,
         region=settings.agent.region,
         datacenter=settings.agent.datacenter,
         attributes=settings.provider_attributes,

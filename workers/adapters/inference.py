@@ -20,7 +20,6 @@ def create_inference_services(local: LocalAdapters, providers: Providers) -> Inf
         clock=local.clock,
         node=local.settings.node_name,
         offered=local.settings.agent.supported_models,
-        records_health=local.role != "worker",
     )
     local.network.list_models = replicas.list_offered_models
     settings = local.settings.hub

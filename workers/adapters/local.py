@@ -2,12 +2,15 @@
 
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
+from functools import partial
 from secrets import token_hex
 
 from api.rate_limits import RateLimiter
 from iarnet.access.audit.log import AuditLog
 from iarnet.config.settings import Settings
 from iarnet.data.resources.catalog import ResourceCatalog, load_catalog
+from iarnet.models.node_process import ProcessRole
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.node_log import logging
 from iarnet.monitoring.node_log.log_buffer import LogBuffer
@@ -19,29 +22,31 @@ from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.controllers import ControllerRunner
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
-from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.base import Clock
-from iarnet.store.factory import open_store
+from iarnet.store.factory import open_database
+from iarnet.store.fenced_database import FencedDatabase
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.composite import CompositeGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from workers.adapters.analysis import create_source_store
 from workers.adapters.builds import create_builder_pool
 from workers.adapters.certificate_issuers import CertificateIssuers
-from workers.adapters.gateways import NodeGateways, open_local_gateway
+from workers.adapters.gateways import NodeGateways, open_local_gateway, replace_local_envoy
+from workers.adapters.host_providers import LOCAL_MACHINE
 from workers.adapters.kubernetes import NodeClusters
 from workers.adapters.network_handle import NetworkHandle
+from workers.adapters.process import ProcessAdapters
 from workers.adapters.relays import NodeRelays
 from workers.adapters.remote_gateways import RemoteGateways, get_gateway_image
-from workers.process import data_directory, node_mode
+from workers.process.leadership import Leadership, Term
 from workers.process.node_mode import NodeEnvironment
-from workers.process.roles import ProcessRole
 
 
 @dataclass(frozen=True, kw_only=True)
 class LocalAdapters:
-    """The adapters that need no Temporal client.
+    """The adapters of a leader that need no Temporal client. They last for one term.
 
     Attributes:
         owner: Labels the resources that the node creates.
@@ -51,6 +56,8 @@ class LocalAdapters:
 
     settings: Settings
     role: ProcessRole
+    leadership: Leadership
+    term: Term
     environment: NodeEnvironment
     clock: Clock
     owner: str
@@ -76,23 +83,19 @@ class LocalAdapters:
     host: HostMonitor
 
 
-async def open_local_adapters(
-    stack: AsyncExitStack, settings: Settings, role: ProcessRole, environment: NodeEnvironment, clock: Clock
-) -> LocalAdapters:
-    """Open the store, the registry of providers and the gateways until `stack` closes."""
-    store = await open_store(settings.database_url, clock)
-    stack.push_async_callback(store.aclose)
+async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, term: Term) -> LocalAdapters:
+    """Open the fenced store, the registry of providers and the gateways until `stack` closes."""
+    settings, role, environment, clock = process.settings, process.role, process.environment, process.clock
+    store, token, secrets_key = _open_leader_store(stack, process, term), process.token, process.secrets_key
     owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
-    secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file, store.secret_usage)
+    secrets = EncryptedSecretStore(store.secrets, secrets_key, store.secret_usage)
     await secrets.check()
-    token = data_directory.read_or_create_token(settings.token_file)
     log_buffer = LogBuffer()
     logging.configure_logging(settings.logging, secrets.redact, token, log_buffer)
-    secrets_key = load_or_create_encryption_key(settings.secrets.key_file)
     audit = AuditLog(store.audit, clock, secrets_key=secrets_key, token=token)
     stack.push_async_callback(audit.aclose)
 
-    network = NetworkHandle(will_start=role == "node")
+    network = NetworkHandle(will_start=role != "api")
     sources = create_source_store(settings, secrets, settings.workspace_dir, store)
     clusters = NodeClusters(settings, owner, secrets, environment.service_account)
     check_host_directories(settings, environment.config_files)
@@ -117,10 +120,15 @@ async def open_local_adapters(
     )
     remote_gateways = RemoteGateways(settings, store, secrets, gateways, clock, mesh)
     stack.push_async_callback(remote_gateways.aclose)
-    gateways.add(docker.local_id, await stack.enter_async_context(open_local_gateway(settings, store, secrets, mesh)))
+    if not process.leadership.is_alone and term.has_local_engine and role != "api":
+        await stack.enter_async_context(replace_local_envoy(settings, process.store))
+    opening = open_local_gateway(settings, store, secrets, mesh, has_engine=term.has_local_engine)
+    gateways.add(docker.local_id, await stack.enter_async_context(opening))
     return LocalAdapters(
         settings=settings,
         role=role,
+        leadership=process.leadership,
+        term=term,
         environment=environment,
         clock=clock,
         owner=owner,
@@ -147,11 +155,20 @@ async def open_local_adapters(
     )
 
 
+def _open_leader_store(stack: AsyncExitStack, process: ProcessAdapters, term: Term) -> SqlStore:
+    leadership, epoch = process.leadership, term.fence.epoch
+    if not leadership.is_shared or process.role == "api":
+        return process.store
+    database = open_database(process.settings.database_url, leadership.process.id)
+    stack.push_async_callback(database.aclose)
+    return SqlStore(FencedDatabase(database, epoch, partial(leadership.depose, epoch)), process.clock)
+
+
 def _build_docker_options(settings: Settings, store: SqlStore, secrets: SecretStore) -> DockerOptions:
     return DockerOptions(
         network_pool=settings.docker.network_pool,
         publish_address=settings.docker.publish_address,
-        local_id=node_mode.get_local_provider_id(settings),
+        local_id=LOCAL_PROVIDER_ID,
         gateway=settings.gateway.enabled,
         public_host=settings.link_host,
         host_network=settings.docker.host_network,
@@ -166,5 +183,5 @@ def _build_docker_options(settings: Settings, store: SqlStore, secrets: SecretSt
         host_directories=settings.volumes.host_directories,
         local_labels=settings.docker.labels,
         local_attributes=settings.provider_attributes,
-        machine=node_mode.get_machine_id(settings),
+        machine=LOCAL_MACHINE,
     )

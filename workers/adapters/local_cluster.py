@@ -4,8 +4,7 @@ import time
 from dataclasses import dataclass
 
 from iarnet.errors import ProviderUnavailable
-from iarnet.models.provider import LOCAL_CLUSTER_ID
-from iarnet.providers.base import Provider, Providers
+from iarnet.providers.base import Provider
 from iarnet.providers.capabilities import check_provider_access
 from workers.adapters.kubernetes import NodeClusters
 
@@ -21,12 +20,10 @@ class LocalCluster:
     Attributes:
         fallback_docker_urls: Where to look for a Docker engine while the cluster cannot be used. Empty unless the
             mode was detected.
-        shared_client: Set if another node that shares the store owns the cluster. It serves only the API.
     """
 
     clusters: NodeClusters
     fallback_docker_urls: tuple[str, ...] = ()
-    shared_client: Provider | None = None
     _retry_at: float = 0.0
 
     @property
@@ -52,25 +49,3 @@ class LocalCluster:
             await provider.aclose()
             raise
         return provider
-
-
-@dataclass(frozen=True)
-class ApiProviders:
-    """The providers through which the API reads logs and runs commands. Implements `Providers`.
-
-    Any replica behind a Service may get such a request. Activities must not see the shared client, because they treat
-    a provider in the registry as this node's own.
-    """
-
-    attached: Providers
-    cluster: LocalCluster | None
-
-    def get(self, provider_id: str) -> Provider:
-        """Return the provider with this ID. Raises `NotFound`."""
-        if provider_id == LOCAL_CLUSTER_ID and self.cluster and self.cluster.shared_client:
-            return self.cluster.shared_client
-        return self.attached.get(provider_id)
-
-    def all(self) -> list[Provider]:
-        """Return the providers that are attached to this node."""
-        return self.attached.all()

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from iarnet.config.settings import Settings
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from iarnet.store.interfaces.traffic import TrafficRepository
@@ -22,7 +23,6 @@ from iarnet.traffic.gateway.tunnels.sync import TunnelSync
 from workers.adapters.gateways import create_borrowed_domains
 from workers.adapters.request_tracing import create_request_tracing
 from workers.adapters.tunnels import create_tunnel_host
-from workers.process.node_mode import get_local_provider_id
 
 
 async def start_local_gateway(
@@ -36,7 +36,7 @@ async def start_local_gateway(
         PrerequisiteMissing: Envoy cannot be started.
         GatewayUnavailable: Envoy does not respond.
     """
-    paths, provider_id = prepare_envoy_paths(settings.data_dir / "gateway"), get_local_provider_id(settings)
+    paths, provider_id = prepare_envoy_paths(settings.data_dir / "gateway"), LOCAL_PROVIDER_ID
     admin, ads, traffic = EnvoyAdminClient(paths.admin), AdsServer(), store.traffic
     address = settings.docker.publish_address
     proxies, tracing = settings.gateway.trusted_proxies, create_request_tracing(settings.telemetry)

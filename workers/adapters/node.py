@@ -13,13 +13,12 @@ from temporalio.client import Client
 
 from activities.groups import notify_group_workflow
 from activities.leases import notify_lease_workflow
-from activities.node_selection import NodeSelector, multi_node_selector, standalone_node_selector
+from activities.node_selection import NodeSelector, standalone_node_selector
 from activities.watches import WatchActivities, request_healing
-from iarnet.config.settings import Settings
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.federation.groups.service import GroupService
 from iarnet.inference.services import InferenceServices
-from iarnet.models.provider import LOCAL_CLUSTER_ID
+from iarnet.models.provider import LOCAL_CLUSTER_ID, LOCAL_PROVIDER_ID
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
@@ -34,7 +33,7 @@ from workers.adapters.control import NodeControl
 from workers.adapters.host_providers import list_host_candidates
 from workers.adapters.inference import create_inference_services
 from workers.adapters.local import LocalAdapters
-from workers.adapters.local_cluster import ApiProviders, LocalCluster
+from workers.adapters.local_cluster import LocalCluster
 from workers.adapters.peer_providers import PeerProviderSupervisor
 from workers.adapters.providers import ProviderSupervisor
 from workers.adapters.sharing import NodeSharing
@@ -73,7 +72,7 @@ async def open_node_adapters(
     """Create the remaining adapters, and close them with `stack`. No provider is attached yet."""
     settings, store, secrets, providers = local.settings, local.store, local.secrets, local.providers
     network, owner, clock, client = local.network, local.owner, local.clock, temporal.client
-    node, local_id = settings.node_name, node_mode.get_local_provider_id(settings)
+    node, local_id = settings.node_name, LOCAL_PROVIDER_ID
 
     dispatch_due = asyncio.Event()
     machines = GangMachines(node, network.get_address, network.list_peers, network.calls, detect_host)
@@ -96,7 +95,7 @@ async def open_node_adapters(
     )
     stack.push_async_callback(monitors.aclose)
     supervisor = _create_provider_supervisor(local, client, monitors)
-    inference: InferenceServices = create_inference_services(local, ApiProviders(providers, supervisor.local_cluster))
+    inference: InferenceServices = create_inference_services(local, providers)
     peer_providers = PeerProviderSupervisor(local, client, monitors, sharing.controllers)
 
     tasks = create_task_service(
@@ -123,7 +122,7 @@ async def open_node_adapters(
 
     control = NodeControl(local, client, sharing, peer_providers)
     watches = WatchActivities(store, providers, monitors, client, clock, control.standby.require_majority)
-    select_node = multi_node_selector(node, store, clock) if settings.shares_store else standalone_node_selector(node)
+    select_node = standalone_node_selector(node)
     model_paths = ModelPaths(store, providers, local.gateways, clock, local_id=local_id, owner=owner)
     return NodeAdapters(
         **vars(local),
@@ -191,11 +190,13 @@ def _create_monitor(
 def _create_provider_supervisor(
     local: LocalAdapters, client: Client, monitors: ProviderMonitorRegistry
 ) -> ProviderSupervisor:
-    settings, role, environment = local.settings, local.role, local.environment
-    can_own_providers = role != "api" and node_mode.can_own_providers(settings)
-    if role != "api" and not can_own_providers:
-        log.info("registered providers are left to other nodes", hint="Set node_name to attach them to this node.")
-    fallback_urls = default_docker_sockets(Path.home(), os.getuid()) if environment.falls_back_to_docker else ()
+    settings, process, environment = local.settings, local.leadership.process.name, local.environment
+    urls, has_engine = node_mode.list_docker_urls(settings), local.term.has_local_engine
+    if not urls:
+        log.info("local Docker engine disabled", mode=settings.mode, docker_host=settings.docker.host)
+    fallback_urls = (
+        default_docker_sockets(Path.home(), os.getuid()) if environment.falls_back_to_docker and has_engine else ()
+    )
     return ProviderSupervisor(
         node=settings.node_name,
         providers=local.providers,
@@ -204,19 +205,10 @@ def _create_provider_supervisor(
         builder=local.builder,
         remote_gateways=local.remote_gateways,
         client=client,
-        local_provider_id=node_mode.get_local_provider_id(settings),
-        docker_urls=_list_docker_urls(settings),
-        shares_store=settings.shares_store,
-        can_own_providers=can_own_providers,
+        local_provider_id=LOCAL_PROVIDER_ID,
+        docker_urls=urls if has_engine else (),
+        forget_engine=None if has_engine else local.store.processes.forget_engine,
         clock=local.clock,
         local_cluster=LocalCluster(local.clusters, fallback_urls) if settings.mode == "k8s" else None,
-        host_candidates=list_host_candidates(settings, local.owner, local.secrets, environment.config_files),
+        host_candidates=list_host_candidates(settings, local.owner, local.secrets, environment.config_files, process),
     )
-
-
-def _list_docker_urls(settings: Settings) -> tuple[str, ...]:
-    """Return the URLs at which to look for the local Docker engine."""
-    if not node_mode.uses_local_docker(settings):
-        log.info("local Docker engine disabled", mode=settings.mode, docker_host=settings.docker.host)
-        return ()
-    return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())

@@ -13,7 +13,7 @@ from temporalio.service import RPCError
 from iarnet.errors import IarnetError
 from iarnet.federation.sharing.controllers import ControlTable
 from iarnet.models.network import LIVE_STATUSES, Peer
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.sharing import join_remote_id
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.peer.candidates import derive_retired_id, describe_adopted_provider, describe_peer_providers
@@ -21,7 +21,6 @@ from iarnet.runtime.controllers import IDLE_S, Controller
 from workers.adapters.gateways import create_peer_gateway
 from workers.adapters.local import LocalAdapters
 from workers.adapters.revoked_providers import RevokedProviders, describe_revocation
-from workers.process.node_mode import get_local_provider_id
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
 
 if TYPE_CHECKING:
@@ -61,7 +60,7 @@ class PeerProviderSupervisor:
     ) -> None:
         self._node = local.settings.node_name
         self._shares_store = local.settings.shares_store
-        self._local_provider_id = get_local_provider_id(local.settings)
+        self._local_provider_id = LOCAL_PROVIDER_ID
         self._owner = local.owner
         self._store = local.store
         self._providers = local.providers

@@ -1,10 +1,7 @@
-"""Attaches a node's providers, and retries those that are unavailable.
-
-If several nodes share a store, each provider is owned by the first node that claims it.
-"""
+"""Attaches a node's providers, and retries those that are unavailable."""
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
@@ -32,7 +29,6 @@ from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.workload import is_task_app
 from iarnet.monitoring.registry import ProviderMonitorRegistry
-from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.base import Provider
 from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from iarnet.providers.capabilities import check_provider_access
@@ -61,8 +57,7 @@ class ProviderSupervisor:
     Attributes:
         local_provider_id: The provider ID of the local Docker engine.
         docker_urls: Where to look for the local engine; empty if it is disabled.
-        shares_store: Other nodes use the same store.
-        can_own_providers: If False, newly added providers are left to other nodes.
+        forget_engine: Set while the local engine is that of another process. It lets a new engine take its ID.
         local_cluster: The node's own cluster, in the mode `k8s`.
         host_candidates: The providers that run tasks directly on this machine.
         _problems: The last reported error of each provider that could not be attached.
@@ -77,9 +72,8 @@ class ProviderSupervisor:
     client: Client
     local_provider_id: str
     docker_urls: tuple[str, ...]
-    shares_store: bool
-    can_own_providers: bool
     clock: Clock
+    forget_engine: Callable[[], Awaitable[None]] | None = None
     local_cluster: LocalCluster | None = None
     host_candidates: Sequence[HostProviderCandidate] = ()
     _hosts_tried: asyncio.Event = field(default_factory=asyncio.Event)
@@ -90,6 +84,7 @@ class ProviderSupervisor:
     async def supervise(self, runner: ControllerRunner) -> AsyncIterator[None]:
         """Attach the available providers, and keep retrying the others for the duration of the block."""
         await self._report_disabled_cluster()
+        await self._withdraw_other_hosts()
         await self._sync()
         controllers = (
             Controller("providers", self._sync, scope="process", interval_s=_SYNC_INTERVAL_S, wake_on={"provider"}),
@@ -101,21 +96,16 @@ class ProviderSupervisor:
                 starts_at_once=True,
             ),
         )
-        try:
-            async with runner.run(*controllers):
-                yield
-        finally:
-            if self.local_cluster and self.local_cluster.shared_client:
-                await self.local_cluster.shared_client.aclose()
+        async with runner.run(*controllers):
+            yield
 
     async def wait_for_host_providers(self) -> None:
         """Wait briefly for the first attempt to attach them, so that the first task is not refused.
 
         They are probed while the rest of the node starts, so this rarely has to wait.
         """
-        if self.can_own_providers:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._hosts_tried.wait(), _HOST_WAIT_S)
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._hosts_tried.wait(), _HOST_WAIT_S)
 
     async def attach_existing(self, provider: Provider) -> None:
         """Attach an existing provider object, or raise `AlreadyExists` if its ID is in use."""
@@ -143,10 +133,7 @@ class ProviderSupervisor:
             except BaseException:
                 await self.providers.unregister(registration.id)
                 raise
-            if self.can_own_providers and await self._owns_registered(registration):
-                await self._attach(provider, added=True)
-            elif self.can_own_providers:
-                await self.providers.unregister(registration.id)
+            await self._attach(provider, added=True)
             return health
 
     async def inspect(self, registration: ProviderRegistration) -> ProviderInspection:
@@ -175,6 +162,8 @@ class ProviderSupervisor:
             await end_provider_watch(self.client, provider_id)
             await self._detach(provider_id)
             await self.store.providers.unregister(provider_id)
+            if provider_id == self.local_provider_id and self.forget_engine:
+                await self.forget_engine()
 
     async def _require_unreserved(self, provider_id: str) -> None:
         hint = "Choose another ID."
@@ -188,9 +177,7 @@ class ProviderSupervisor:
             raise AlreadyExists(f"{provider_id} is a peer's provider.", where="id", hint=hint)
 
     async def _sync_hosts(self) -> None:
-        missing = [
-            each for each in self.host_candidates if self.can_own_providers and not self._is_attached(each.info.id)
-        ]
+        missing = [each for each in self.host_candidates if not self._is_attached(each.info.id)]
         results = await asyncio.gather(*map(self._attach_host_provider, missing), return_exceptions=True)
         self._hosts_tried.set()
         for error in filter(None, results):
@@ -221,11 +208,20 @@ class ProviderSupervisor:
                 await self.store.providers.unregister(provider_id)
         self._problems[provider_id] = problem
 
+    async def _withdraw_other_hosts(self) -> None:
+        """Withdraw the host providers of earlier leaders."""
+        types = {each.info.type for each in self.host_candidates}
+        for info in (state.info for state in await self.store.providers.list_states()):
+            if info.type in types and not (self._find_host_candidate(info.id) or self._is_attached(info.id)):
+                problem = "Its machine is that of a process which does not lead the node."
+                await self._withdraw_host_provider(info.id, problem, "Its tasks are followed again when it leads.")
+                self._problems.pop(info.id)
+
     def _find_host_candidate(self, provider_id: str) -> HostProviderCandidate | None:
         return next((each for each in self.host_candidates if each.info.id == provider_id), None)
 
     async def _sync(self) -> float | None:
-        await asyncio.gather(self._attach_local_providers(), self._restore(), self._detach_removed())
+        await asyncio.gather(self._attach_local_providers(), self._restore())
         is_complete = not self.local_cluster and all(map(self._find_host_candidate, self._problems))
         return IDLE_S if is_complete else None
 
@@ -247,10 +243,6 @@ class ProviderSupervisor:
         info = cluster.clusters.local_info
         if self._is_attached(info.id) or not cluster.is_attempt_due:
             return
-        if not await self._owns(info):
-            with suppress(IarnetError):  # the owner has the same configuration, and reports its problems
-                cluster.shared_client = cluster.shared_client or await cluster.clusters.create_local()
-            return
         try:
             provider = await cluster.connect()
         except IarnetError as error:
@@ -265,8 +257,7 @@ class ProviderSupervisor:
             await self._report_error(previous.info, "The node's own cluster is disabled.", "Set the mode to k8s.")
 
     async def _find_own_state(self, provider_id: str) -> ProviderState | None:
-        found = next((s for s in await self.store.providers.list_states() if s.info.id == provider_id), None)
-        return found if found and (found.info.home == self.node or not self.shares_store) else None
+        return next((s for s in await self.store.providers.list_states() if s.info.id == provider_id), None)
 
     async def _attach_local_docker(self, urls: tuple[str, ...]) -> None:
         if self._is_attached(self.local_provider_id):
@@ -282,9 +273,10 @@ class ProviderSupervisor:
         """Mark the local engine as unreachable, even if it was active before, so that placement skips it."""
         states = await self.store.providers.list_states()
         previous = next((s.info for s in states if s.info.id == self.local_provider_id), None)
-        if previous and previous.home != self.node:
-            return
-        if urls and (previous or self.docker_urls):
+        if previous and self.forget_engine:
+            hint = f"Start that process. If its machine is gone, run `iarnet providers rm {previous.id}`."
+            await self._report_error(previous, "The process that has this engine does not lead the node.", hint)
+        elif urls and (previous or self.docker_urls):
             where = ", ".join(urls)
             hint = "Start Docker; it is detected within seconds. Run `iarnet doctor` for details."
             # Its leases still count against the other providers of the machine.
@@ -296,47 +288,13 @@ class ProviderSupervisor:
             await self._report_error(previous, "The local Docker engine is disabled on this node.", hint)
 
     async def _restore(self) -> None:
-        """Attach the registered providers that this node owns and has not attached yet, and apply edits."""
+        """Attach the registered providers that are not attached yet, and apply edits."""
         async with self._lock:
             registered = await self.store.providers.list_registrations()
-            missing = [r for r in registered if not self._is_attached(r.id) and await self._owns_registered(r)]
+            missing = [r for r in registered if not self._is_attached(r.id)]
             await asyncio.gather(*(self._restore_one(r) for r in missing))
             for edited in filter(self.providers.is_outdated, registered):
                 await self.providers.update(edited)
-
-    async def _owns_registered(self, registration: ProviderRegistration) -> bool:
-        return await self._owns(registered_provider_info(registration, self.node))
-
-    async def _owns(self, info: ProviderInfo) -> bool:
-        """Return whether this node owns a provider, claiming it if unowned.
-
-        A single node owns all, even after a rename.
-        """
-        if not self.shares_store:
-            return True
-        states = await self.store.providers.list_states()
-        if known := next((s for s in states if s.info.id == info.id), None):
-            return known.info.home == self.node
-        if not self.can_own_providers:
-            return False
-        return await self.store.providers.claim_home(self._unreachable_state(info)) == self.node
-
-    async def _detach_removed(self) -> None:
-        """Detach the providers that were removed through another node, and delete the state that our monitor stored
-        since.
-        """
-        if not self.shares_store:
-            return
-        async with self._lock:
-            registered = {r.id for r in await self.store.providers.list_registrations()}
-            for provider in self.providers.all():
-                if (
-                    provider.info.origin != "internal"
-                    and not provider.info.node_id
-                    and provider.info.id not in {*registered, LOCAL_CLUSTER_ID}
-                ):
-                    await self._detach(provider.info.id)
-                    await self.store.providers.unregister(provider.info.id)
 
     async def _restore_one(self, registration: ProviderRegistration) -> None:
         try:
@@ -394,7 +352,7 @@ class ProviderSupervisor:
 
     async def _require_registered(self, provider_id: str) -> None:
         registered = [r.id for r in await self.store.providers.list_registrations()]
-        if provider_id in registered:
+        if provider_id in registered or (provider_id == self.local_provider_id and self.forget_engine):
             return
         if provider_id == self.local_provider_id and self._is_attached(self.local_provider_id):
             hint = "To disable it, start the node with docker.host set to none."
@@ -451,12 +409,7 @@ class ProviderSupervisor:
             )
 
     async def _is_reachable(self, provider_id: str) -> bool:
-        """Return whether the provider is reachable from its owning node."""
-        if self._is_attached(provider_id):
-            return (await self.providers.get(provider_id).check_health()).reachable
-        states = await self.store.providers.list_states()
-        known = next((s for s in states if s.info.id == provider_id), None)
-        return bool(known and known.status == "active" and not is_provider_stale(known, self.clock()))
+        return self._is_attached(provider_id) and (await self.providers.get(provider_id).check_health()).reachable
 
 
 async def _require_reachable(provider: Provider) -> ProviderHealth:

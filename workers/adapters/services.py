@@ -16,6 +16,7 @@ import psutil
 from iarnet.config.sections import parse_address
 from iarnet.config.settings import Settings
 from iarnet.models.project import DEFAULT_PROJECT
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.service_registry import ServiceRegistration, ServiceSpec
 from iarnet.runtime.controllers import ControllerRunner
 from iarnet.secrets.encrypted_store import load_or_create_encryption_key
@@ -24,7 +25,6 @@ from iarnet.traffic.service_registry.address_policy import AddressPolicy, Addres
 from iarnet.traffic.service_registry.catalog import CatalogSite, ServiceCatalog
 from iarnet.traffic.service_registry.controller import GatewayController
 from iarnet.traffic.service_registry.registry import ServiceRegistry
-from workers.process.node_mode import get_local_provider_id
 
 if TYPE_CHECKING:
     from iarnet.traffic.service_registry.gateway import ServiceGateway
@@ -49,9 +49,7 @@ async def open_service_registry(
         )
         for name, each in settings.services.items()
     )
-    site = CatalogSite(
-        settings.node_name, get_local_provider_id(settings), configured, settings.docker.publish_address
-    )
+    site = CatalogSite(settings.node_name, LOCAL_PROVIDER_ID, configured, settings.docker.publish_address)
     catalog = ServiceCatalog(store, site)
     policy = AddressPolicy(build_address_rules(settings))
 

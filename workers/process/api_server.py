@@ -21,13 +21,13 @@ from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
 from iarnet.models.model_binding import MODELS_PORT, derive_router_address
+from iarnet.models.node_process import ProcessRole
 from iarnet.runtime.connection_limits import ConnectionLimiter, ConnectionLimits
 from iarnet.runtime.console_link import format_sign_in_link
 from workers.process.api_certificates import TLS_CIPHERS, ConsoleDomain
 from workers.process.exposure import publish_exposure
 from workers.process.grpc_server import read_key_pair
 from workers.process.model_listener import create_listener_controller
-from workers.process.roles import ProcessRole
 
 if TYPE_CHECKING:
     from fastapi import FastAPI
@@ -70,7 +70,7 @@ async def run_api_server(settings: Settings, services: ApiContext, role: Process
         address = settings.api_address._replace(port=listener.getsockname()[1])
         services = replace(services, public_url=settings.get_public_url(address.port))
         bound = settings.model_copy(update={"listen_addr": str(address), "temporal": temporal})
-        stack.enter_context(publish_exposure(bound, can_be_member=role == "node"))
+        stack.enter_context(publish_exposure(bound, can_be_member=role != "api"))
         console = ConsoleDomain(bound, services)
         await console.register()
         if settings.base_domain:

@@ -1,5 +1,6 @@
 """The node's mode: standalone, or inside a Kubernetes cluster."""
 
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -8,7 +9,7 @@ from typing import Literal
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from iarnet.models.provider import LOCAL_PROVIDER_ID
+from iarnet.providers.docker.factory import default_docker_sockets
 from iarnet.providers.kubernetes.credentials import ServiceAccount, find_service_account
 
 NodeMode = Literal["standalone", "k8s"]
@@ -66,23 +67,11 @@ def resolve_node_mode(settings: Settings, environment: NodeEnvironment) -> Setti
     return settings.model_copy(update={"mode": mode})
 
 
-def get_local_provider_id(settings: Settings) -> str:
-    """Return the provider ID of the local Docker engine. With a shared store, it includes the node name."""
-    return f"docker-{settings.node_name}"[:63] if settings.shares_store else LOCAL_PROVIDER_ID
-
-
-def get_machine_id(settings: Settings) -> str:
-    """Return `ProviderInfo.machine` of the providers on the node's own machine."""
-    return settings.node_name if settings.shares_store else "local"
-
-
-def can_own_providers(settings: Settings) -> bool:
-    """Return whether this node may become the owner of registered providers.
-
-    Ownership is permanent, so a node that shares a store and has no local engine needs an explicit `node_name`: a
-    container's host name changes when it is re-created.
-    """
-    return not settings.shares_store or uses_local_docker(settings) or "node_name" in settings.model_fields_set
+def list_docker_urls(settings: Settings) -> tuple[str, ...]:
+    """Return the URLs at which to look for this process's Docker engine."""
+    if not uses_local_docker(settings):
+        return ()
+    return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())
 
 
 def uses_local_docker(settings: Settings) -> bool:

@@ -1,4 +1,4 @@
-"""Recovery of activities that a crashed process of this node was running.
+"""Recovery of activities that a crashed or deposed leader of this node was running.
 
 Temporal would retry them only after their heartbeat timeout. A workflow task that the process held is left to time
 out.
@@ -31,12 +31,18 @@ _NAMESPACE_TIMEOUT_S, _NAMESPACE_RETRY_INTERVAL_S = 45.0, 0.5
 log = structlog.get_logger()
 
 
-def new_worker_identity(node: str) -> str:
-    """Return a unique Temporal identity for this process.
+def new_worker_identity(node: str, epoch: int) -> str:
+    """Return a unique Temporal identity for this process as the node's leader.
 
     The random suffix is needed because a restarted container reuses process IDs.
     """
-    return f"{node}@{os.getpid()}-{token_hex(4)}"
+    return f"{node}@{os.getpid()}-{token_hex(4)}#{epoch}"
+
+
+def parse_worker_epoch(identity: str) -> int:
+    """Return the epoch in a worker's identity, or 0 if it has none."""
+    epoch = identity.rpartition("#")[2]
+    return int(epoch) if epoch.isdecimal() else 0
 
 
 class StaleActivityRecovery:

@@ -6,17 +6,16 @@ from api.access import create_authenticator
 from api.context import ApiContext
 from iarnet.access.identity.verifier import CredentialVerifier
 from iarnet.analysis.service.project_paths import ProjectPathResolver
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.upload import UploadLimits
 from iarnet.network.base import NetworkControl
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.traffic.domain_servers import DomainServerLookup
 from iarnet.traffic.service_registry.registry import ServiceRegistry
 from workers.adapters import analysis
-from workers.adapters.local_cluster import ApiProviders
 from workers.adapters.node import NodeAdapters
 from workers.adapters.registries import create_registry_client
 from workers.process.grpc_server import GrpcServers, LateApiContext
-from workers.process.node_mode import get_local_provider_id
 from workers.temporal import replay
 from workers.temporal.database import check_database
 
@@ -24,7 +23,7 @@ from workers.temporal.database import check_database
 def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) -> ApiContext:
     """Return the dependencies of the routes. The network must have started, if this process runs one."""
     settings, supervisor, network = node.settings, node.supervisor, node.network.service
-    providers = ApiProviders(node.providers, supervisor.local_cluster)
+    providers = node.providers
     return ApiContext(
         store=node.store,
         audit=node.audit,
@@ -57,11 +56,11 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         inference=node.inference,
         groups=node.groups if network else None,
         membership=network.membership if network else None,
-        gateway=node.gateway if settings.gateway.enabled or not supervisor.can_own_providers else None,
+        gateway=node.gateway if settings.gateway.enabled or node.role == "api" else None,
         domain_servers=DomainServerLookup(
             node.store,
             node.gateways.all,
-            get_local_provider_id(settings),
+            LOCAL_PROVIDER_ID,
             partial(_get_own_host, network),
             settings.gateway.http_port,
             providers,

@@ -10,13 +10,13 @@ from iarnet.runtime.controllers import Controller, ControllerRunner
 from workers.pools import ActivityGroups
 
 Stage = Literal["process", "workers", "recovered", "network", "api"]
-"""A point in the startup of a process, in this order. The roles that reach it are in parentheses.
+"""A point in the startup of a leader, in this order.
 
-- `process`: The adapters are open (all).
-- `workers`: The providers are attached and the workers run (node, worker).
-- `recovered`: The workflows of the previous process have been resumed (node, worker).
-- `network`: The network has started (node).
-- `api`: The API is about to listen (node, api).
+- `process`: The adapters are open.
+- `workers`: The providers are attached and the workers run.
+- `recovered`: The workflows of the previous process have been resumed.
+- `network`: The network has started.
+- `api`: The API is about to listen.
 """
 
 

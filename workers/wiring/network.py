@@ -13,5 +13,5 @@ def wire_network(node: NodeAdapters) -> Wiring:
     return Wiring(
         shared=[gossip.sync_discovered_providers],
         watches=[gossip.follow_peers],
-        controllers={"workers": [restarter]} if node.role == "node" else {},
+        controllers={"workers": [restarter]},
     )

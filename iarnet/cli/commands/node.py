@@ -20,7 +20,7 @@ from iarnet.models.change_lock import change_workflow_id
 from iarnet.runtime import gc_tuning
 
 if TYPE_CHECKING:
-    from workers.process.roles import ProcessRole
+    from iarnet.models.node_process import ProcessRole
 
 _ModeOption = Annotated[str | None, typer.Option(metavar="standalone|k8s", help="Run mode. Detected by default.")]
 _ListenOption = Annotated[str | None, typer.Option(metavar="ADDR", help="HTTP API listen address, such as :8083.")]

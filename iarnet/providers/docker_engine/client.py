@@ -15,6 +15,7 @@ from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.docker_engine.errors import SDK_ERRORS, translate_docker_error
 from iarnet.providers.docker_engine.raw_requests import open_engine_stream
 from iarnet.providers.docker_engine.stream import BlockingStream, iterate_in_thread
+from iarnet.runtime.fence import confirm_leadership
 
 T = TypeVar("T")
 
@@ -38,6 +39,7 @@ class DockerEngineClient:
 
     async def call(self, operation: Callable[[docker.APIClient], T]) -> T:
         """Run an SDK call that changes state. Cancellation waits for the call, so cleanup never races with it."""
+        await confirm_leadership()
         future = asyncio.get_running_loop().run_in_executor(self._pool, self._run, operation)
         try:
             return await asyncio.shield(future)

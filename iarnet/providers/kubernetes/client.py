@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 from iarnet.errors import IarnetError, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.providers.kubernetes.api_errors import PermissionMissing, translate_connection_error, translate_status
 from iarnet.providers.kubernetes.kinds import Kind, Object, get_kind
+from iarnet.runtime.fence import confirm_leadership
 
 if TYPE_CHECKING:
     import aiohttp
@@ -248,6 +249,7 @@ class KubernetesClient:
         self, path: str, *, action: str, query: Query, protocols: Sequence[str]
     ) -> AsyncIterator["aiohttp.ClientWebSocketResponse"]:
         """Yield a WebSocket with one of these subprotocols. Leaving the block drops the connection."""
+        await confirm_leadership()
         for may_retry in (True, False):
             async with self._use_api() as api, _create_session(api) as session:
                 if websocket := await self._upgrade(api, session, path, query, protocols):
@@ -310,6 +312,8 @@ class KubernetesClient:
         """Yield a successful response. Retry once with reloaded credentials, and a few times if throttled."""
         has_reloaded, attempts = False, 0
         while True:
+            if method != "GET":
+                await confirm_leadership()
             async with self._use_api() as api:
                 with self._translate_errors(api):
                     async with await self._send(api, method, path, query, body, content_type, timeout_s) as response:

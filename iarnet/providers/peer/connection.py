@@ -10,6 +10,7 @@ from iarnet.models.base import Value
 from iarnet.network.base import PeerCalls, PeerStream
 from iarnet.providers.peer.codec import decode_reply, encode_arguments, invalid_reply_error, translate_error
 from iarnet.providers.peer.methods import Arguments, Call, Result
+from iarnet.runtime.fence import confirm_leadership
 
 _CONFIRMATION_TIMEOUT_S = 15.0
 _OPEN_TIMEOUT_S = 30.0
@@ -77,6 +78,7 @@ class PeerConnection:
     async def guard(self, timeout_s: float | None = None) -> AsyncIterator[None]:
         """Translate the block's errors, and interrupt it with `ProviderUnavailable` when the peer is lost."""
         await self.wait_for_confirmation()
+        await confirm_leadership()
         if self._problem:
             raise self._unavailable_error()
         try:

@@ -22,6 +22,12 @@ class ProcessRepository(Protocol):
     async def release(self, epoch: int) -> None:
         """Free the lease, unless it has been acquired again since `epoch`."""
 
+    async def disconnect(self, process_id: str) -> None:
+        """End the database sessions of a lost process, which rolls back its transactions and frees its locks."""
+
+    async def forget_engine(self) -> None:
+        """Let another engine become `local-docker`."""
+
     async def remove(self, process_id: str) -> None:
         """Delete the record of a process."""
 

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
 
@@ -11,13 +10,12 @@ from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
 from iarnet.config.settings import Settings
-from iarnet.models.provider import LOCAL_CLUSTER_ID, ProviderRegistration
+from iarnet.models.provider import ProviderRegistration
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.base import Provider
 from iarnet.providers.builds.pool import BuilderPool
 from iarnet.providers.docker.factory import DockerOptions
-from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.controllers import ControllerRunner
@@ -27,8 +25,6 @@ from iarnet.traffic.gateway.noop import NoopGateway
 from tests.support.stores import new_store
 from tests.unit.monitoring.conftest import clock
 from workers.adapters.gateways import NodeGateways
-from workers.adapters.kubernetes import NodeClusters
-from workers.adapters.local_cluster import ApiProviders, LocalCluster
 from workers.adapters.providers import ProviderSupervisor
 from workers.adapters.remote_gateways import DEFAULT_GATEWAY_IMAGE, RemoteGateways
 from workers.node import utc_now
@@ -87,8 +83,6 @@ class SupervisorHarness:
             client=cast(Client, self.temporal),
             local_provider_id="local-docker",
             docker_urls=(),
-            shares_store=False,
-            can_own_providers=True,
             clock=clock,
         )
 
@@ -132,26 +126,3 @@ async def test_retries_remote_provider_with_its_gateway(node: SupervisorHarness)
     async with node.supervisor.supervise(ControllerRunner()):
         assert (node.ids(), list(node.gateways.all())) == (["far"], ["far"])
     assert node.temporal.started == ["provider.far"]
-
-
-async def test_node_without_stable_name_leaves_provider_to_others(node: SupervisorHarness) -> None:
-    node.temporal.unavailable = False
-    await node.store.providers.register(UNREACHABLE_REGISTRATION)
-    async with replace(node.supervisor, shares_store=True, can_own_providers=False).supervise(ControllerRunner()):
-        assert (node.ids(), await node.store.providers.list_states()) == ([], [])
-    async with replace(node.supervisor, shares_store=True).supervise(ControllerRunner()):
-        assert (node.ids(), [s.info.home for s in await node.store.providers.list_states()]) == (["far"], ["here"])
-
-
-async def test_every_replica_has_an_api_client_for_the_cluster(node: SupervisorHarness, tmp_path: Path) -> None:
-    (tmp_path / "namespace").write_text("apps")
-    secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
-    clusters = NodeClusters(
-        Settings(data_dir=tmp_path), "here", secrets, ServiceAccount("https://127.0.0.1:1", tmp_path)
-    )
-    cluster = LocalCluster(clusters)
-    async with replace(node.supervisor, shares_store=True, can_own_providers=False, local_cluster=cluster).supervise(
-        ControllerRunner()
-    ):
-        assert node.ids() == []
-        assert ApiProviders(node.providers, cluster).get(LOCAL_CLUSTER_ID).info.port == 1
