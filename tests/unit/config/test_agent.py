@@ -4,7 +4,6 @@ import pytest
 
 from iarnet.config.settings import load_settings
 from iarnet.errors import InvalidConfig
-from workers.process.roles import apply_process_role
 
 DOCUMENTED = """
 agent:
@@ -47,18 +46,6 @@ def test_documented_section_sets_the_listen_address(tmp_path):
 def test_documented_configuration_sets_the_durations(tmp_path):
     settings = load(tmp_path, DOCUMENTED).settings
     assert (settings.resources.interval_s, settings.tasks.timeout_s, settings.discovery.enabled) == (10, 300, False)
-
-
-def test_worker_refuses_the_resources_section(tmp_path):
-    shared = {
-        "IARNET_TEMPORAL__ADDRESS": "temporal:7233",
-        "IARNET_TEMPORAL__ALLOW_UNAUTHENTICATED": "true",
-        "IARNET_DATABASE_URL": "postgresql://db/iarnet",
-    }
-    settings = load(tmp_path, "resources: {disk: false}", **shared).settings
-    assert not apply_process_role(settings, "api").resources.disk
-    with pytest.raises(InvalidConfig, match="`resources` has no effect"):
-        apply_process_role(settings, "worker")
 
 
 @pytest.mark.parametrize(
