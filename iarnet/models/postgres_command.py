@@ -3,6 +3,11 @@
 _STEPS = (
     'if [ -n "$IARNET_RESTORE_FILES" ] && [ ! -s "$PGDATA/PG_VERSION" ];',
     'then echo "The backup has no database in $PGDATA. It may be of another major version." >&2; exit 1; fi;',
+    # The volume of a former member of a replicated resource. See `iarnet_member/volume.py`.
+    'if [ -e "$PGDATA.member/replicated" ]; then if [ ! -e "$PGDATA/global/pg_control" ];',
+    'then echo "This replica has no complete copy of the database." >&2; exit 1; fi;',
+    'rm -rf "$PGDATA/standby.signal" "$PGDATA"/pg_replslot/member_* "$PGDATA.member/replicated";',
+    'sync "$PGDATA.member"; fi;',
     # Outside the data directory, the key is in no volume or backup. The one in Debian's images is public.
     "tls=/var/run/postgresql/tls; rm -rf $tls;",
     # Options outrank configuration files, so a server with its own TLS settings gets none.

@@ -35,7 +35,7 @@ class ReplicationStatus(Value):
     """A replicated resource as one of its members sees it. A member that is cut off reports no quorum.
 
     Attributes:
-        has_quorum: Whether the member that reports is part of a majority that can elect a primary.
+        has_quorum: Whether the member that reports reaches a majority that can elect a primary.
         reason: A sentence that says why writes are refused. It is empty if they are accepted.
     """
 

@@ -128,6 +128,7 @@ IMAGES: tuple[Image, ...] = (
         context_files=collect_node,
     ),
     Image("nginx", _tags("nginx", "stable alpine stable-alpine 1-alpine 1.25-alpine 1.27-alpine 1 mainline latest")),
+    Image("patroni", ("iarnet-postgres-patroni:15",), base="postgres", core=False, for_journeys=True),
     Image("temurin-jdk", _tags("eclipse-temurin", "17-jdk 17 17-jdk-jammy 17-jdk-alpine"), core=False),
     Image("temurin-jre", _tags("eclipse-temurin", "17-jre 17-jre-jammy 17-jre-alpine"), core=False),
     Image(

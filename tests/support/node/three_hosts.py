@@ -1,15 +1,21 @@
 """The smallest network with high availability: three hosts with engines, of which two are admin nodes."""
 
 import sqlite3
+from collections.abc import Collection
 from contextlib import closing
 
 from tests.support.node.cluster import Cluster, ClusterNode, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
+from tests.support.providers.docker_engine import IMAGE
 
 
-def start_three_hosts(cluster: Cluster) -> tuple[ClusterNode, ClusterNode, ClusterNode]:
+def start_three_hosts(
+    cluster: Cluster, images: Collection[str] = (IMAGE,)
+) -> tuple[ClusterNode, ClusterNode, ClusterNode]:
     """Start the admin nodes `n1` and `n2` and the member `n3`, with the commands of the guide."""
-    n1, n2, n3 = nodes = [cluster.add_node_with_engine(IARNET_DOCKER__PUBLISH_PORTS="20000-20999") for _ in range(3)]
+    n1, n2, n3 = nodes = [
+        cluster.add_node_with_engine(images=images, IARNET_DOCKER__PUBLISH_PORTS="20000-20999") for _ in range(3)
+    ]
     for number, node in enumerate(nodes, 1):
         node.name = f"n{number}"
     start_nodes(*nodes)

@@ -151,9 +151,11 @@ replication:
           && rm -rf /var/lib/apt/lists/*; \
         fi
     COPY iarnet_member /opt/iarnet/iarnet_member
-    RUN chmod -R a+rX /opt/iarnet && chmod 755 /opt/iarnet/iarnet_member/launcher.py \
-      && ln -s /opt/iarnet/iarnet_member/launcher.py /usr/local/bin/iarnet-member \
-      && /usr/bin/python3 -m compileall -q /opt/iarnet
+    RUN mkdir /opt/iarnet/bin && cd /opt/iarnet \
+      && printf '#!/bin/sh\nPYTHONPATH=/opt/iarnet exec /usr/bin/python3 -P -m iarnet_member "$@"\n' > bin/iarnet-member \
+      && printf '#!/bin/sh\nexec iarnet-member postgres "$@"\n' > bin/postgres \
+      && /usr/bin/python3 -m compileall -q . && chmod -R a+rX . && chmod 755 bin/* \
+      && mv bin/iarnet-member /usr/local/bin/
     CMD ["iarnet-member", "run"]
   program: iarnet_member
   command: [iarnet-member, run]
