@@ -14,9 +14,12 @@ from api.permissions import require
 from api.routes.exec import select_running_instance
 from api.streaming.exec_websocket import close_websocket_with_error
 from api.streaming.tcp_websocket import relay_tcp_connection
+from api.validation.resource_apps import require_not_upgrading
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderRefused, TooManyRequests
 from iarnet.models.base import AppName, ComponentName, PlainText, Value
+from iarnet.models.instance import Instance
 from iarnet.providers.capabilities import require_port_forwarding
+from iarnet.traffic.role_checks import find_backend
 
 router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
 
@@ -54,7 +57,7 @@ async def get_forward_target(
 
     A WebSocket on the same path relays one TCP connection; see `iarnet/runtime/exec_protocol.py`.
     """
-    found = await select_running_instance(context, app, component, instance)
+    found, _ = await _select_target(context, app, component, instance)
     require_port_forwarding(context.providers.get(found.provider_id))
     return ForwardTarget(instance=found.name)
 
@@ -66,10 +69,10 @@ async def forward_connection(socket: WebSocket, app: AppName, component: Compone
     with suppress(WebSocketDisconnect):
         try:
             request = ForwardRequest.model_validate_json(await socket.receive_text())
-            instance = await select_running_instance(context, app, component, request.instance)
+            instance, port = await _select_target(context, app, component, request.instance, request.port)
             provider = require_port_forwarding(context.providers.get(instance.provider_id))
             with _count_connection(context, instance.provider_id):
-                async with provider.connect(instance.name, request.port) as server:
+                async with provider.connect(instance.name, port) as server:
                     await relay_tcp_connection(socket, server)
         except WebSocketDisconnect:
             raise
@@ -77,6 +80,27 @@ async def forward_connection(socket: WebSocket, app: AppName, component: Compone
             await close_websocket_with_error(socket, InvalidInput(str(error), where="first message"))
         except Exception as error:
             await close_websocket_with_error(socket, error)
+
+
+async def _select_target(
+    context: ApiContext, app: str, component: str, name: str | None, port: int = 0
+) -> tuple[Instance, int]:
+    """Return the instance and the port that serve a component's port; 0 is its first port with backends, if any."""
+    store = context.store
+    services = (s for s in await store.traffic.list_services(app) if s.component == component and port in (0, s.port))
+    backends = next((service.backends for service in services if service.backends), None)
+    running = [each for each in await store.instances.list(app=app) if each.state == "running"] if backends else []
+    if backends is None or any(each.component == component for each in running):
+        return await select_running_instance(context, app, component, name), port
+    await require_not_upgrading(store, app)
+    members = [each for each in running if each.component in backends.components and name in (None, each.name)]
+    if found := await find_backend(context.providers, backends, members):
+        return found, backends.port
+    raise Conflict(
+        f"No instance{f' named {name!r}' if name else ''} has the role that {component} of {app} leads to.",
+        where=component,
+        hint=f"Check the members with `iarnet status {app}`, and try again.",
+    )
 
 
 @contextmanager

@@ -331,14 +331,15 @@ def _build_component_view(records: AppRecords, component: Component) -> Componen
     progress = _progress(records.deployment, component.name)
     revision = records.revision
     published = [a for i in own for a in _direct_addresses(i, component, records.hosts)]
-    served = _gateway_addresses(records, own)
+    serving = tuple(i for i in records.instances if i.component in component.served_by)
+    served = _gateway_addresses(records, component.name, serving)
     if served and (url := records.urls.get(component.name)):
         published.append(_PublishedUrl(url, on_all_interfaces=False))
     published += served
     waiting = next((each.description for each in records.waiting if each.component == component.name), "")
     return ComponentView(
         **component.model_dump(include={"name", "kind", "language", "framework", "replicas"}),
-        state="degraded" if waiting else _state(records.app, component, own, progress),
+        state="degraded" if waiting else _state(records.app, component, serving, progress),
         phase=progress.phase if progress else "",
         detail=waiting or ((progress.output or progress.detail) if progress else ""),
         provider_id=min(own, key=lambda i: i.state == "unknown").provider_id if own else "",
@@ -360,6 +361,7 @@ def _progress(deployment: Deployment | None, component: str) -> ComponentProgres
 def _state(
     app: App, component: Component, own: tuple[Instance, ...], progress: ComponentProgress | None
 ) -> ComponentState:
+    """Return a component's state. For one with backends, `own` are their instances, of which one must run."""
     if progress and progress.phase in _IN_PROGRESS_PHASES and app.status in ("deploying", "stopping", "deleting"):
         return "changing"
     if not own and progress and progress.phase == "failed":
@@ -369,7 +371,7 @@ def _state(
     if all(instance.is_complete(component) for instance in own):
         return "completed"
     running = sum(i.state == "running" or i.is_complete(component) for i in own)
-    if running >= component.replicas:
+    if running >= (1 if component.is_address_only else component.replicas):
         return "running"
     return "degraded" if running or any(i.state == "unknown" for i in own) else "failed"
 
@@ -388,9 +390,9 @@ def _direct_addresses(instance: Instance, component: Component, hosts: dict[str,
     ]
 
 
-def _gateway_addresses(records: AppRecords, own: tuple[Instance, ...]) -> list[_PublishedUrl]:
+def _gateway_addresses(records: AppRecords, name: str, own: tuple[Instance, ...]) -> list[_PublishedUrl]:
     """Return the URLs that the gateway publishes for running instances, those of the entry provider first."""
-    running = {(i.component, i.provider_id) for i in own if i.state == "running"}
+    running = {(name, i.provider_id) for i in own if i.state == "running"}
     entries = {(component, records.entry_providers.get(component)) for component, _ in running}
     return [
         _build_url(s.public_host or records.hosts.get(s.provider_id), s.host_ip, s.host_port, s.protocol)

@@ -54,6 +54,14 @@ class AppTraffic(Value):
         needed = {service.transport for service in self.services if endpoint.serves(service)}
         return endpoint.provider_id in working and needed <= working[endpoint.provider_id]
 
+    def is_backend(self, component: str) -> bool:
+        """Return whether a component's instances serve the port of another one, by their role."""
+        return any(component in service.backends.components for service in self.services if service.backends)
+
+    def list_replaced_by(self, component: str) -> set[str]:
+        """Return the components whose held endpoints an instance of `component` replaces."""
+        return {component, *(service.component for service in self.services if component in service.served_by)}
+
     def with_endpoint(self, endpoint: Endpoint) -> Self:
         """Return a copy with one of this provider's endpoints added or replaced, in the store's order."""
         others = (e for e in self.endpoints if e.instance != endpoint.instance)
@@ -122,7 +130,7 @@ def select_traffic(
     own_endpoints = tuple(e for e in endpoints if e.provider_id == provider_id)
     if mesh is None or mesh.tunnels.find(provider_id) is None:
         return AppTraffic(services=own_services, endpoints=own_endpoints, routes=tuple(routes))
-    imported = _import_endpoints(provider_id, endpoints, mesh)
+    imported = _import_endpoints(provider_id, services, endpoints, mesh)
     if not own_services:
         return AppTraffic(
             services=_copy_services(services, provider_id, mesh),
@@ -145,7 +153,9 @@ def _copy_services(services: Sequence[Service], provider_id: str, mesh: AppMesh)
     )
 
 
-def _import_endpoints(provider_id: str, endpoints: Sequence[Endpoint], mesh: AppMesh) -> tuple[Endpoint, ...]:
+def _import_endpoints(
+    provider_id: str, services: Sequence[Service], endpoints: Sequence[Endpoint], mesh: AppMesh
+) -> tuple[Endpoint, ...]:
     """Return the instances on other participants. Each gateway has its own endpoints for external servers.
 
     The endpoints of a lost provider stay in use while their component has no other: the gateways may still reach a
@@ -153,6 +163,7 @@ def _import_endpoints(provider_id: str, endpoints: Sequence[Endpoint], mesh: App
     """
     instances = [e for e in endpoints if e.revision is not None and mesh.tunnels.find(e.provider_id)]
     available = {e.component for e in instances if e.state == "active" and e.provider_id not in mesh.lost}
+    available |= {s.component for s in services if s.backends and not available.isdisjoint(s.served_by)}
     return tuple(
         e.model_copy(update={"instance": imported_name(e)})
         for e in instances

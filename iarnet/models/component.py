@@ -65,6 +65,11 @@ class PortBackends(Value):
     check_path: _CheckPath
     fallback_path: _CheckPath | None = None
 
+    @property
+    def paths(self) -> tuple[str, ...]:
+        """The paths of the role checks, in order of preference."""
+        return (self.check_path, self.fallback_path) if self.fallback_path else (self.check_path,)
+
 
 class Port(Value):
     """A port that a component listens on.
@@ -365,6 +370,11 @@ class Component(Value):
     def is_address_only(self) -> bool:
         """Whether the instances of other components serve all its ports, so that it needs none of its own."""
         return bool(self.ports) and all(port.backends for port in self.ports)
+
+    @property
+    def served_by(self) -> frozenset[str]:
+        """The components whose instances serve its ports: itself and its backends."""
+        return frozenset({self.name, *(name for p in self.ports if p.backends for name in p.backends.components)})
 
     @property
     def rollout_obstacle(self) -> str:

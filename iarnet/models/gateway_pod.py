@@ -34,8 +34,9 @@ class PodTraffic(AppTraffic):
 
     @property
     def balanced(self) -> set[str]:
-        """The components over whose local instances the pod balances: the proxied ones, and the routes' targets."""
+        """The components over whose local instances the pod balances: the proxied ones, and all backends."""
         targets = {backend.component for route in self.routes for backend in route.to}
+        targets |= {name for service in self.services if service.backends for name in service.backends.components}
         return {*self.proxied, *targets, *(route.mirror for route in self.routes if route.mirror)}
 
     def is_exposed(self, service: Service) -> bool:
@@ -67,7 +68,7 @@ def select_proxied_components(
         s.component
         for s in traffic.services
         if s.component in named
-        or any((s.limits, s.ejection, s.session_affinity))
+        or any((s.limits, s.ejection, s.session_affinity, s.backends))
         or (is_traced and s.protocol in HTTP_PROTOCOLS)
     )
 
@@ -89,11 +90,12 @@ def assign_listener_ports(services: Iterable[Service]) -> dict[str, int]:
 def select_forwarded_ports(traffic: PodTraffic, ready: Collection[str]) -> dict[str, int]:
     """Return the pod's port for each service whose Kubernetes Service must lead to the pod, by service name.
 
-    These are the services of the components that have an instance on another provider and no active one here, and
-    of the proxied components that the pod is `ready` for. Until then, their own pods keep serving.
+    These are the services of the components that have backends or an instance on another provider, and no active one
+    here, and of the proxied components that the pod is `ready` for. Until then, their own pods keep serving.
     """
     if not needs_gateway_pod(traffic):
         return {}
-    remote = {e.component for e in traffic.imported} - {e.component for e in traffic.endpoints if e.state == "active"}
+    remote = {*(e.component for e in traffic.imported), *(s.component for s in traffic.services if s.backends)}
+    remote -= {e.component for e in traffic.endpoints if e.state == "active"}
     forwarded, ports = remote | (traffic.proxied & {*ready}), assign_listener_ports(traffic.services)
     return {service.name: ports[service.name] for service in traffic.services if service.component in forwarded}

@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
+from pydantic.json_schema import SkipJsonSchema
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, PlainText, Value
-from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection, SessionAffinity
+from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection, PortBackends, SessionAffinity
 from iarnet.models.firewall import MAX_SOURCES, Cidr
 from iarnet.models.instance import PortBinding
 from iarnet.models.listen_address import HostIp
@@ -45,7 +46,8 @@ class ServedPort(Value):
 
     `host_port` publishes it on the provider's host, at `host_ip` if that is set. `address_index` selects the
     component's own service address in the app's network. `health` is the gateway's active health check, if any.
-    `limits`, `ejection`, `session_affinity` and `keep_alive` come from the component.
+    `limits`, `ejection`, `session_affinity` and `keep_alive` come from the component. `backends` apply unless the
+    component has an active instance of its own, which it has only while it gains or loses them.
     """
 
     component: ComponentName
@@ -59,6 +61,12 @@ class ServedPort(Value):
     ejection: OutlierDetection | None = None
     session_affinity: SessionAffinity | None = None
     keep_alive: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
+    backends: SkipJsonSchema[PortBackends | None] = Field(default=None, exclude_if=lambda backends: backends is None)
+
+    @property
+    def served_by(self) -> frozenset[str]:
+        """The components whose instances serve the port: its own and its backends."""
+        return frozenset({self.component, *(self.backends.components if self.backends else ())})
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:

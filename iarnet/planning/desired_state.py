@@ -58,8 +58,8 @@ def validate_component(app: str, component: Component) -> None:
 
     Raises:
         MissingVariable: A required build secret or file has no value.
-        InvalidComponent: It names a locally built image, its replicas conflict with its volumes or `singleton`, or
-            its rollout strategy is invalid.
+        InvalidComponent: It names a locally built image, its replicas conflict with its volumes, its backends or
+            `singleton`, or its rollout strategy is invalid.
     """
     if missing := [each.name for each in component.build_secrets if each.required and not each.is_set]:
         flags = " ".join(f"--secret {component.name}.build.{name}=NAME" for name in missing)
@@ -77,6 +77,13 @@ def validate_component(app: str, component: Component) -> None:
             where=f"{component.name}.file.{empty_file.name}",
             hint=f"Run `iarnet deploy {app} --secret {component.name}.file.{empty_file.name}=NAME` with the "
             "name of a secret.",
+        )
+    if component.is_address_only and component.replicas:
+        raise InvalidComponent(
+            f"{component.name} is only the address of the members of {app}, so it cannot have replicas of its own.",
+            component=component.name,
+            where=f"{component.name}.replicas",
+            hint=f"Change the number of members with `iarnet resources set {app} --replicas N`.",
         )
     if component.rollout:
         _check_rollout_strategy(component, component.rollout)

@@ -140,7 +140,7 @@ class _ListenerPlanner:
         local = [op for op in plan if op.provider_id == provider_id]
         self._handover = PortHandover(
             port_diff.before,
-            _keep_departing_host_ports(port_diff, local),
+            _keep_backends(_keep_departing_host_ports(port_diff, local), port_diff.before),
             local,
             actual,
             is_shared=port_diff.shares_host_ports,
@@ -240,6 +240,21 @@ def _keep_departing_host_ports(port_diff: GatewayPortsDiff, local: Sequence[Oper
     )
 
 
+def _keep_backends(after: Sequence[ServedPort], before: Sequence[ServedPort]) -> tuple[ServedPort, ...]:
+    """Return the new ports with the backends that they lose, which serve until the listeners are closed."""
+    former = {(port.component, *_port_and_transport(port)): port.backends for port in before}
+
+    def keep(port: ServedPort) -> ServedPort:
+        if (old := former.get((port.component, *_port_and_transport(port)))) is None:
+            return port
+        components = tuple(dict.fromkeys((*(port.backends or old).components, *old.components)))
+        return port.model_copy(
+            update={"backends": (port.backends or old).model_copy(update={"components": components})}
+        )
+
+    return tuple(map(keep, after))
+
+
 def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, int]) -> ServedPort:
     return ServedPort(
         component=component.name,
@@ -252,6 +267,7 @@ def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, i
         ejection=component.ejection,
         session_affinity=component.session_affinity,
         keep_alive=component.keep_alive,
+        backends=port.backends,
     )
 
 

@@ -111,6 +111,7 @@ def assign_native_ports(
                 ejection=component.ejection,
                 session_affinity=component.session_affinity,
                 keep_alive=component.keep_alive,
+                backends=port.backends,
             )
             for port in component.ports
         ]
@@ -135,7 +136,7 @@ def check_native_names(
 
     Returns:
         The components to replace, and a warning for each name that stays unresolved. A component that has to stop
-        before its successor starts is replaced only if it depends on the new component.
+        before its successor starts is replaced only if it depends on the new component, or is part of a quorum.
     """
     components = {c.name: c for c in revision.components if c.kind != "job"}
     edges = {(edge.from_, edge.to) for edge in revision.edges if edge.type not in ("order", "volume")}
@@ -145,9 +146,10 @@ def check_native_names(
         if other in components and not components[other].ports and other not in in_dns
     ]
     stale: set[str] = set()
-    for spec in (spec for spec in running if spec.component in components):
+    for spec in (s for s in running if s.component in components and not components[s.component].is_address_only):
         name = spec.component
-        has_downtime = components[name].singleton or any(volume.is_exclusive for volume in spec.volumes)
+        is_exclusive = components[name].singleton or any(volume.is_exclusive for volume in spec.volumes)
+        has_downtime = is_exclusive and not components[name].quorum
         for other in (c for c in components.values() if c.name in served and c.name != name):
             aliases = {other.name, *other.aliases}
             known = {*spec.gateway_hosts, *({other.name} & {*in_dns})}

@@ -24,7 +24,7 @@ def check_remote_names(
 
     Returns:
         The components to replace, and a warning for each name that stays unresolved. A component that has to stop
-        before its successor starts is replaced only if it depends on the remote component.
+        before its successor starts is replaced only if it depends on the remote component, or is part of a quorum.
     """
     remote = [c for c in revision.components if c.name not in local and c.kind != "job"]
     edges = {(edge.from_, edge.to) for edge in revision.edges if edge.type not in ("order", "volume")}
@@ -35,9 +35,10 @@ def check_remote_names(
         for name in sorted(local)
         if not c.ports and (name, c.name) in edges
     ]
-    for spec in (spec for spec in running if spec.component in local and spec.kind != "job"):
+    staying = {c.name: c for c in revision.components if c.name in local and not c.is_address_only}
+    for spec in (spec for spec in running if spec.component in staying and spec.kind != "job"):
         name = spec.component
-        has_downtime = any(volume.is_exclusive for volume in spec.volumes)
+        has_downtime = any(volume.is_exclusive for volume in spec.volumes) and not staying[name].quorum
         for other in (c for c in remote if c.ports and not {c.name, *c.aliases} <= spec.gateway_hosts.keys()):
             if (scope is None or name in scope) and ((name, other.name) in edges or not has_downtime):
                 stale.add(name)

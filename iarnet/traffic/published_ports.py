@@ -160,7 +160,7 @@ def select_published_services(
     published = [service for service in services if service.host_port]
     entries = [service for service in published if entry_providers.get(service.component) == service.provider_id]
     locations = {(instance.component, instance.provider_id) for instance in instances}
-    forwarded = {service.name for service in entries if (service.component, service.provider_id) not in locations}
+    forwarded = {s.name for s in entries if all((name, s.provider_id) not in locations for name in s.served_by)}
     return [*entries, *(service for service in published if service not in entries and service.name not in forwarded)]
 
 
@@ -216,6 +216,6 @@ def _list_ports(
             s.public_host,
         )
         for s in services
-        if s.host_port and s.component in components
+        if s.host_port and s.served_by & components
     ]
     return [*direct, *served]

@@ -113,6 +113,10 @@ class NetworkingRequest:
         for instance in untouched:
             if instance.provider_id in active or instance.component not in reachable:
                 found.setdefault(instance.provider_id, set()).add(instance.component)
+        # A component without instances is at home wherever one of its backends is.
+        for component in (c for c in self.revision.components if c.is_address_only):
+            for names in (names for names in found.values() if names & component.served_by):
+                names.add(component.name)
         return dict(sorted(found.items()))
 
     @property
@@ -128,6 +132,18 @@ class NetworkingRequest:
     def includes(self, component: str) -> bool:
         """Return whether the change deploys the component."""
         return self.scope is None or component in self.scope
+
+    def list_placed(self, provider_id: str) -> set[str]:
+        """Return the change's components that have a replica on a provider, or one of their backends.
+
+        An address follows a backend to a new provider even if the change does not deploy it.
+        """
+        local = self.components_by_provider.get(provider_id, ())
+        kept = {
+            port.component for port in self.snapshot.served_ports(provider_id) if not self.includes(port.component)
+        }
+        addresses = {c.name for c in self.revision.components if c.is_address_only and c.name in local}
+        return {*self.placement.list_components(provider_id), *(addresses - kept)}
 
     def get_capabilities(self, provider_id: str) -> ProviderCapabilities:
         """Return a provider's last observed capabilities."""
@@ -438,7 +454,7 @@ class _HostNetworking(ABC):
 
     def _list_published(self, request: NetworkingRequest, provider_id: str) -> list[Component]:
         """Return the change's components that are placed here or have their entry here, with their host addresses."""
-        placed = request.placement.list_components(provider_id)
+        placed = request.list_placed(provider_id)
         return [
             self._ports.policy.resolve_addresses(c if c.name in placed else unpublish_host_specific_ports(c))
             for c in _list_placed_or_forwarded(request, provider_id)
@@ -600,7 +616,7 @@ class NativeNetworking:
 
 def _list_placed_or_forwarded(request: NetworkingRequest, provider_id: str) -> list[Component]:
     """Return the change's components that are placed on a provider or have their entry there."""
-    placed = request.placement.list_components(provider_id)
+    placed = request.list_placed(provider_id)
     forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
     if provider_id in request.ingress_providers:
         served = {port.component for port in request.snapshot.served_ports(provider_id)}

@@ -62,6 +62,7 @@ _CHARS_PER_ROUTE_ENTRY = 100
 _MAX_HEALTH_PATH_CHARS = 2049
 _MAX_SOURCES = 4096
 _MAX_TARGETS = 4096
+_MAX_ROLE_CHECKS = 128  # each opens a connection every second
 _MAX_PARTICIPANTS = 64
 _MIN_DURATION_S, _MAX_DURATION_S = 0.05, 7 * 86_400
 _ENDPOINT_NAME = r"[a-z0-9][a-z0-9-]{0,120}(@[a-z0-9-]{1,63})?"
@@ -324,6 +325,12 @@ def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:
     ports = Counter([*(s.component for s in traffic.services), *(component for component, _, _ in undeclared)])
     if ports.total() > _MAX_SERVICES or sum(ports[e.component] or 1 for e in traffic.all_endpoints) > _MAX_TARGETS:
         yield f"more than {_MAX_SERVICES} ports, or more than {_MAX_TARGETS} on all instances together"
+    if any(service.backends and service.protocol != "tcp" for service in traffic.services):
+        yield "backends on a port other than TCP"
+    instances = Counter(endpoint.component for endpoint in traffic.all_endpoints)
+    backends = (service.backends for service in traffic.services if service.backends)
+    if sum(len(b.paths) * (instances[name] or 1) for b in backends for name in b.components) > _MAX_ROLE_CHECKS:
+        yield f"more than {_MAX_ROLE_CHECKS} role checks on all ports together"
     checks = [service.health for service in traffic.services if service.health]
     if not all(_MIN_DURATION_S <= value <= _MAX_DURATION_S for c in checks for value in (c.interval_s, c.timeout_s)):
         yield f"a health check whose interval or timeout is below {_MIN_DURATION_S:g} s or above a week"

@@ -145,10 +145,15 @@ class ClusterGateway:
             return
         has_udp = any(s.component == endpoint.component and s.transport == "udp" for s in traffic.services)
         await self._store.set_endpoint_state(instance, "held" if hold else "draining", self._provider_id)
-        await asyncio.gather(
-            self._drain_in_pods(endpoint, within_s, has_udp=has_udp),
-            self._mesh.drain_endpoint(endpoint, within_s, has_udp=has_udp),
-        )
+        if traffic.is_backend(endpoint.component):  # its connections, such as those for replication, never end
+            await asyncio.gather(
+                self._try_refresh(endpoint.app), self._mesh.refresh_others(endpoint.app, self._provider_id)
+            )
+        else:
+            await asyncio.gather(
+                self._drain_in_pods(endpoint, within_s, has_udp=has_udp),
+                self._mesh.drain_endpoint(endpoint, within_s, has_udp=has_udp),
+            )
         if not hold:
             await self._native.drain_endpoint(instance, within_s)
             await self._mesh.refresh_others(endpoint.app, self._provider_id)
@@ -307,11 +312,12 @@ class ClusterGateway:
 
     async def _remove_held(self, traffic: PodTraffic, component: str) -> None:
         """Remove a component's held endpoints, on any provider, now that their replacement is active."""
-        if not any(e.component == component and e.state == "held" for e in traffic.all_endpoints):
+        replaced = traffic.list_replaced_by(component)
+        if not any(e.component in replaced and e.state == "held" for e in traffic.all_endpoints):
             return
         app = traffic.services[0].app
         for endpoint in await self._store.list_endpoints(app):
-            if endpoint.component == component and endpoint.state == "held":
+            if endpoint.component in replaced and endpoint.state == "held":
                 await self._store.delete_endpoint(endpoint.instance, endpoint.provider_id)
         await self._mesh.refresh_others(app, self._provider_id)
         await self._try_refresh(app)

@@ -66,7 +66,8 @@ class StoredGateway(ABC):
             services = [service for service in config.services if service.component == instance.component]
             if not services or config.is_ingress_only:
                 return
-            before = {e.instance: e for e in config.all_endpoints if e.component == instance.component}
+            replaced = config.list_replaced_by(instance.component)
+            before = {e.instance: e for e in config.all_endpoints if e.component in replaced}
             known = before.pop(instance.name, None)
             endpoint = _build_endpoint(instance, known)
             await self._store.put_endpoint(endpoint)
@@ -110,11 +111,14 @@ class StoredGateway(ABC):
             await self._waiter.wait_for_available_peer(endpoint, _list_active_peers(config, endpoint))
             await self._store.set_endpoint_state(instance, "held" if hold else "draining", self._provider_id)
             await self._apply(app)
-        has_udp = _has_udp_port(config, endpoint)
-        await asyncio.gather(
-            self._waiter.wait_until_idle(endpoint, within_s, has_udp=has_udp),
-            *([self._mesh.drain_endpoint(endpoint, within_s, has_udp=has_udp)] if self._mesh else []),
-        )
+        if config.is_backend(endpoint.component):  # its connections, such as those for replication, never end
+            await self._refresh_others(app)
+        else:
+            has_udp = _has_udp_port(config, endpoint)
+            await asyncio.gather(
+                self._waiter.wait_until_idle(endpoint, within_s, has_udp=has_udp),
+                *([self._mesh.drain_endpoint(endpoint, within_s, has_udp=has_udp)] if self._mesh else []),
+            )
         if hold:
             return
         async with self._lock(app):

@@ -165,7 +165,7 @@ def _describe_resource(
     """Return a resource's service, or None if it has no server, like capacity and files."""
     identity = {"name": f"{resource.name}.{RESOURCE_SUFFIX}", "kind": "resource", "type": resource.type}
     if app and (servers := _list_servers(app)):
-        item = _describe_component(app, servers[0], around)
+        item = _describe_component(app, max(servers, key=lambda each: each.is_address_only), around)
         return item._replace(entry=item.entry.model_copy(update=identity | {"dependencies": ()}))
     url = urlsplit(resource.url)
     if not url.hostname:
@@ -193,7 +193,7 @@ def _list_servers(app: AppDetails) -> list[Component]:
 def _describe_component(app: AppDetails, component: Component, around: _Surroundings) -> CatalogItem:
     assert app.revision
     name = app.app.name
-    instances = [each for each in app.instances if each.component == component.name]
+    instances = [each for each in app.instances if each.component in component.served_by]
     endpoints = tuple(_describe_instance(each, around) for each in instances)
     is_stopped = not instances and (app.app.status in ("idle", "importing", "stopped") or not component.replicas)
     servers = {each.name for each in _list_servers(app)}

@@ -95,7 +95,7 @@ IMMEDIATE_HEALTH = {
 
 _NO_HEALTH_CHECK = {"disable_active_health_check": True}
 
-_NO_SPILLOVER = {"overprovisioning_factor": {"value": 1_000_000}}
+NO_SPILLOVER = {"overprovisioning_factor": {"value": 1_000_000}}
 """Keeps all traffic on a priority level as long as it has one healthy endpoint.
 
 By default traffic spills over to the next level when less than 72 % of the endpoints are healthy.
@@ -296,16 +296,16 @@ def build_load_assignment(
         )
     groups: list[dict[str, Any]] = [{"lb_endpoints": hosts}] if hosts else []
     if queues_requests:
-        groups.append({"lb_endpoints": _retry_placeholders(len(hosts) + 1), "priority": 1})
-    return ClusterLoadAssignment(cluster_name=name, endpoints=groups, policy=_NO_SPILLOVER)
+        groups.append({"lb_endpoints": build_retry_placeholders(len(hosts) + 1), "priority": 1})
+    return ClusterLoadAssignment(cluster_name=name, endpoints=groups, policy=NO_SPILLOVER)
 
 
 def _unhealthy_placeholder() -> dict[str, Any]:
     """Build a placeholder that counts toward the ejection percentage but receives no traffic."""
-    return {**_retry_placeholders(1)[0], "health_status": "UNHEALTHY"}
+    return {**build_retry_placeholders(1)[0], "health_status": "UNHEALTHY"}
 
 
-def _retry_placeholders(count: int) -> list[dict[str, Any]]:
+def build_retry_placeholders(count: int) -> list[dict[str, Any]]:
     """Build placeholders that refuse connections immediately, so requests retry until an endpoint is active.
 
     Nothing can listen on port 0. The stopped instance's address is unsuitable: it may have been reassigned, and
@@ -314,7 +314,10 @@ def _retry_placeholders(count: int) -> list[dict[str, Any]]:
     """
     return [
         {
-            "endpoint": {"address": _socket_address(f"127.0.0.{n + 1}", 0), "health_check_config": _NO_HEALTH_CHECK},
+            "endpoint": {
+                "address": build_socket_address(f"127.0.0.{n + 1}", 0),
+                "health_check_config": _NO_HEALTH_CHECK,
+            },
             "health_status": "HEALTHY",
         }
         for n in range(count)
@@ -330,7 +333,7 @@ def _lb_endpoint(endpoint: Endpoint, port: int, remote: RemoteAddress | None) ->
     is_checked = endpoint.state != "suspended" and not remote
     return {
         "endpoint": {
-            "address": _remote_address(remote) if remote else _socket_address(endpoint.address, port),
+            "address": _remote_address(remote) if remote else build_socket_address(endpoint.address, port),
             "hostname": endpoint.instance,  # only used to identify it in the admin API
             "health_check_config": {"hostname": f"{endpoint.address}:{port}"} if is_checked else _NO_HEALTH_CHECK,
         },
@@ -342,9 +345,15 @@ def _lb_endpoint(endpoint: Endpoint, port: int, remote: RemoteAddress | None) ->
 
 def _remote_address(remote: RemoteAddress) -> dict[str, Any]:
     if remote.udp_ip:
-        return _socket_address(remote.udp_ip, remote.udp_port)
-    return {"envoy_internal_address": {"server_listener_name": remote.listener}}
+        return build_socket_address(remote.udp_ip, remote.udp_port)
+    return build_internal_address(remote.listener)
 
 
-def _socket_address(address: str, port: int) -> dict[str, Any]:
+def build_internal_address(listener: str) -> dict[str, Any]:
+    """Build the Envoy `Address` of an internal listener."""
+    return {"envoy_internal_address": {"server_listener_name": listener}}
+
+
+def build_socket_address(address: str, port: int) -> dict[str, Any]:
+    """Build the Envoy `Address` of an IP address and a port."""
     return {"socket_address": {"address": address, "port_value": port}}

@@ -16,6 +16,10 @@ from iarnet.traffic.gateway.envoy.config.typed_config import build_envoy_extensi
 UNHEALTHY_INTERVAL_S = 0.25
 """Check interval of an unhealthy endpoint, which bounds how long a recovered one waits for traffic."""
 
+ROLE_CHECK_TIMEOUT_S = 2.0
+
+_ROLE_CHECK_INTERVAL = timedelta(seconds=1)
+_ROLE_CHECK_ATTEMPTS = 3
 _JITTER_PERCENT = 10
 _STATUS_RANGE_END = 600
 _PROBE_HEADERS = [
@@ -47,6 +51,23 @@ def build_health_check(check: HealthCheck, health_log: Path | None) -> Any:
         reuse_connection={"value": False},
         event_logger=[_event_sink(health_log)] if health_log else [],
         **_checker(check),
+    )
+
+
+def build_role_check(path: str) -> Any:
+    """Build the check of an instance's role. Any status but 200 fails it at once, and silence after three attempts.
+
+    Most instances fail it all the time, so they are checked no more often than the others, and it logs no events.
+    """
+    return ActiveCheck(
+        timeout=timedelta(seconds=ROLE_CHECK_TIMEOUT_S),
+        interval=_ROLE_CHECK_INTERVAL,
+        no_traffic_interval=_ROLE_CHECK_INTERVAL,
+        unhealthy_edge_interval=timedelta(seconds=UNHEALTHY_INTERVAL_S),
+        unhealthy_threshold={"value": _ROLE_CHECK_ATTEMPTS},
+        healthy_threshold={"value": 1},
+        reuse_connection={"value": False},
+        http_health_check={"path": path, "host": HEALTH_CHECK_HOST, "request_headers_to_add": _PROBE_HEADERS},
     )
 
 

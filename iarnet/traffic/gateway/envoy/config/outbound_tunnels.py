@@ -28,8 +28,10 @@ from iarnet.traffic.gateway.envoy.config.clusters import (
     NO_LIMITS,
     TCP_KEEPALIVE,
     RemoteAddress,
+    build_socket_address,
     get_remote_timeout_s,
 )
+from iarnet.traffic.gateway.envoy.config.health_checks import ROLE_CHECK_TIMEOUT_S
 from iarnet.traffic.gateway.envoy.config.listeners import (
     LARGEST_DATAGRAM,
     TCP_CONNECT_ATTEMPTS,
@@ -52,7 +54,7 @@ from iarnet.traffic.gateway.envoy.config.tunnel_protocol import (
 from iarnet.traffic.gateway.envoy.config.typed_config import build_envoy_extension_config, pack_protobuf_any
 
 _CONNECT_TIMEOUT_S = 5
-_UDP_PORTS = range(61_001, 65_536)  # above Linux's ephemeral ports
+_LOOPBACK_PORTS = range(61_001, 65_536)  # above Linux's ephemeral ports
 # With `route_localnet`, which Docker may turn on, a container could send packets to a loopback address.
 _LOOPBACK_ONLY = build_interface_options("lo")
 # While a gateway fails this check, connecting to its endpoints' listeners fails at once, so services try others.
@@ -159,15 +161,12 @@ def build_connect_pool(tunnel: Tunnel) -> tuple[Any, Any]:
 def locate_remote_endpoint(service: Service, endpoint: Endpoint, own_key_hash: str) -> RemoteAddress:
     """Return the address of the listener that forwards one port of a remote endpoint.
 
-    Internal listeners don't support UDP, so a UDP listener gets a loopback address. It is a digest, which needs no
-    state, and it covers the gateway's key, because gateways may share a machine.
+    Internal listeners don't support UDP, so a UDP listener gets a loopback address.
     """
     name = f"{service.app}/@outbound/{endpoint.instance}/{service.port}/{service.protocol}"
     if service.transport == "tcp":
         return RemoteAddress(endpoint.instance, name)
-    digest = sha256(f"{own_key_hash}/{name}".encode()).digest()
-    ip = f"127.{digest[0] % 127 + 128}.{digest[1]}.{digest[2]}"
-    port = _UDP_PORTS[int.from_bytes(digest[3:7]) % len(_UDP_PORTS)]
+    ip, port = _derive_loopback_address(own_key_hash, name)
     return RemoteAddress(endpoint.instance, f"{name}/{ip}:{port}", ip, port)
 
 
@@ -204,8 +203,35 @@ def build_outbound_listener(address: RemoteAddress, key: str, protocol: PortProt
     )
 
 
-def _build_tcp_proxy(cluster: str, **options: Any) -> dict[str, Any]:
-    proxy = TcpProxy(stat_prefix="tunnel", cluster=cluster, idle_timeout=timedelta(0), **options)
+@lru_cache(maxsize=2_000)
+def build_check_listener(key: str, tunnel: Tunnel) -> Any:
+    """Build the listener through which role checks reach the remote endpoint with this `endpoint_key`.
+
+    Envoy runs health checks on its main thread, which has no internal listeners, so this one has a loopback address.
+    It uses CONNECT, because neither gateway retries that: abandoned checks would pile up while an instance is down.
+    """
+    name = f"{tunnel.cluster}/check/{key}"
+    ip, port = _derive_loopback_address(tunnel.own_key_hash, name)
+    connect = {"hostname": "endpoint:1", "headers_to_add": [{"header": {"key": ENDPOINT_HEADER, "value": key}}]}
+    proxy = _build_tcp_proxy(tunnel.cluster, idle_timeout_s=2 * ROLE_CHECK_TIMEOUT_S, tunneling_config=connect)
+    return Listener(
+        name=f"{name}/{ip}:{port}",
+        metadata=_NO_STATS,
+        address=build_socket_address(ip, port),
+        socket_options=_LOOPBACK_ONLY,
+        filter_chains=[{"filters": [proxy]}],
+    )
+
+
+def _derive_loopback_address(own_key_hash: str, name: str) -> tuple[str, int]:
+    """Return a digest as an address, which needs no state. It covers the key, because gateways may share a host."""
+    digest = sha256(f"{own_key_hash}/{name}".encode()).digest()
+    ip = f"127.{digest[0] % 127 + 128}.{digest[1]}.{digest[2]}"
+    return ip, _LOOPBACK_PORTS[int.from_bytes(digest[3:7]) % len(_LOOPBACK_PORTS)]
+
+
+def _build_tcp_proxy(cluster: str, *, idle_timeout_s: float = 0, **options: Any) -> dict[str, Any]:
+    proxy = TcpProxy(stat_prefix="tunnel", cluster=cluster, idle_timeout=timedelta(seconds=idle_timeout_s), **options)
     return build_envoy_extension_config("envoy.filters.network.tcp_proxy", proxy)
 
 

@@ -15,7 +15,9 @@ from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 from iarnet.traffic.gateway.envoy.config.clusters import (
     RemoteAddress,
     build_cluster,
+    build_internal_address,
     build_load_assignment,
+    build_socket_address,
     cluster_name,
     http1_cluster_name,
 )
@@ -28,12 +30,20 @@ from iarnet.traffic.gateway.envoy.config.listeners import (
 )
 from iarnet.traffic.gateway.envoy.config.outbound_tunnels import (
     Tunnel,
+    build_check_listener,
     build_connect_pool,
     build_gateway_cluster,
     build_outbound_listener,
     locate_remote_endpoint,
 )
 from iarnet.traffic.gateway.envoy.config.request_tracing import RequestTracing
+from iarnet.traffic.gateway.envoy.config.role_clusters import (
+    RoleHost,
+    build_role_aggregate,
+    build_role_assignment,
+    build_role_cluster,
+    name_role_cluster,
+)
 from iarnet.traffic.gateway.envoy.config.routes import build_route_configuration
 from iarnet.traffic.gateway.envoy.config.session_affinity import add_session_affinity
 from iarnet.traffic.gateway.envoy.config.source_restrictions import restrict_route_configuration
@@ -113,6 +123,12 @@ def build_xds_resources(
     built: XdsResources = {CLUSTER_TYPE: {}, ENDPOINTS_TYPE: {}, LISTENER_TYPE: {}, ROUTES_TYPE: {}}
     for service, revision in [*((s, None) for s in services), *_routed_revisions(chain(*routes_by_service.values()))]:
         name = cluster_name(service, revision)
+        serving = [e for e in endpoints_by_component[service.component] if e.serves(service)]
+        # While a component gains or loses its backends, its own instance serves for as long as it is active.
+        if service.backends and not any(e.state == "active" for e in serving):
+            owner = next(s for s in services if s.backends and s.component == service.component)
+            _add_role_resources(built, service, owner, endpoints, tunnels, upstreams or {})
+            continue
         built[CLUSTER_TYPE][name] = build_cluster(
             name,
             protocol=service.protocol,
@@ -122,7 +138,6 @@ def build_xds_resources(
             fails_fast=bool(tunnels and tunnels.fails_fast),
             **_resilience_options(service),
         )
-        serving = [e for e in endpoints_by_component[service.component] if e.serves(service)]
         instances = _endpoints_of_revision(revision, serving)
         remote = _add_tunnel_resources(built, service, instances, tunnels, upstreams or {}) if tunnels else ()
         if upstreams:
@@ -171,29 +186,84 @@ def _add_tunnel_resources(
     upstreams: Mapping[str, str],
 ) -> tuple[RemoteAddress, ...]:
     """Add what carries a service's traffic to and from other gateways, and locate its remote endpoints."""
-    gateways = {participant.provider_id: participant.gateway for participant in tunnels.participants}
-    own_key_hash, addresses = gateways[service.provider_id].key_hash, []
+    addresses = []
     for endpoint in sorted(endpoints, key=lambda e: e.instance):
         if endpoint.provider_id == service.provider_id:
             inbound = build_inbound_cluster(service, endpoint, upstreams.get(endpoint.instance, endpoint.address))
             built[CLUSTER_TYPE][inbound.name] = inbound
             continue
-        tunnel = Tunnel(
-            service.app,
-            tunnels.id,
-            own_key_hash,
-            gateways[endpoint.provider_id],
-            service.transport,
-            tunnels.fails_fast,
-        )
-        built[CLUSTER_TYPE][tunnel.cluster] = build_gateway_cluster(tunnel)
+        tunnel = _add_tunnel(built, service, endpoint, tunnels)
         if service.protocol in HTTP_PROTOCOLS:
             name = tunnel.connect_pool
             built[CLUSTER_TYPE][name], built[LISTENER_TYPE][name] = build_connect_pool(tunnel)
-        addresses.append(address := locate_remote_endpoint(service, endpoint, own_key_hash))
+        addresses.append(address := locate_remote_endpoint(service, endpoint, tunnel.own_key_hash))
         key = endpoint_key(service, endpoint)
         built[LISTENER_TYPE][address.listener] = build_outbound_listener(address, key, service.protocol, tunnel)
     return tuple(addresses)
+
+
+def _add_tunnel(built: XdsResources, service: Service, endpoint: Endpoint, tunnels: AppTunnels) -> Tunnel:
+    """Add the cluster of a remote endpoint's gateway, and return the tunnel to it."""
+    gateways = {participant.provider_id: participant.gateway for participant in tunnels.participants}
+    own, remote = gateways[service.provider_id], gateways[endpoint.provider_id]
+    tunnel = Tunnel(service.app, tunnels.id, own.key_hash, remote, service.transport, tunnels.fails_fast)
+    built[CLUSTER_TYPE][tunnel.cluster] = build_gateway_cluster(tunnel)
+    return tunnel
+
+
+def _add_role_resources(
+    built: XdsResources,
+    service: Service,
+    owner: Service,
+    endpoints: Sequence[Endpoint],
+    tunnels: AppTunnels | None,
+    upstreams: Mapping[str, str],
+) -> None:
+    """Add the clusters of a service with backends. The ports of one component share those that have the same check.
+
+    A suspended instance is checked like any other, because no controller may be left to admit it again.
+    """
+    assert service.backends
+    backends = service.backends
+    ports = [service.model_copy(update={"port": n, "health": None}) for n in (backends.port, backends.check_port)]
+    # A reused address belongs to the active endpoint.
+    ordered = sorted(endpoints, key=lambda e: (e.state == "active", e.instance))
+    members = {(e.provider_id, e.address): e for e in ordered if e.component in backends.components}
+    hosts = [_add_role_host(built, ports, e, tunnels, upstreams) for _, e in sorted(members.items())]
+    paths = {name_role_cluster(owner, backends, path): path for path in backends.paths}
+    for name, path in paths.items():
+        built[CLUSTER_TYPE][name] = build_role_cluster(name, path)
+        built[ENDPOINTS_TYPE][name] = build_role_assignment(name, hosts)
+    built[CLUSTER_TYPE] |= {each.name: each for each in build_role_aggregate(cluster_name(service), tuple(paths))}
+
+
+def _add_role_host(
+    built: XdsResources,
+    ports: Sequence[Service],
+    endpoint: Endpoint,
+    tunnels: AppTunnels | None,
+    upstreams: Mapping[str, str],
+) -> RoleHost:
+    """Add what carries traffic to and from the two `ports` of an instance: its data port and its check port."""
+    (data, check), is_draining = ports, endpoint.state in ("draining", "held")
+    if tunnels is None or endpoint.provider_id == data.provider_id:
+        address = upstreams.get(endpoint.instance, endpoint.address)
+        inbound = (build_inbound_cluster(port, endpoint, address) for port in ports if tunnels)
+        built[CLUSTER_TYPE] |= {cluster.name: cluster for cluster in inbound}
+        return RoleHost(
+            build_socket_address(address, data.port), build_socket_address(address, check.port), is_draining
+        )
+    tunnel, key = _add_tunnel(built, data, endpoint, tunnels), endpoint_key(data, endpoint)
+    # The instance's name has its provider's ID, which another controller may change. The host must stay the same.
+    outbound = build_outbound_listener(RemoteAddress("", f"{tunnel.cluster}/backend/{key}"), key, "tcp", tunnel)
+    checks = build_check_listener(endpoint_key(check, endpoint), tunnel)
+    built[LISTENER_TYPE] |= {outbound.name: outbound, checks.name: checks}
+    loopback = checks.address.socket_address
+    return RoleHost(
+        build_internal_address(outbound.name),
+        build_socket_address(loopback.address, loopback.port_value),
+        is_draining,
+    )
 
 
 def _undeclared_services(declared: Sequence[Service], endpoints: Sequence[Endpoint]) -> list[Service]:

@@ -6,7 +6,7 @@ its contents are resent separately, first by app and then by resource, to isolat
 An app's clusters and endpoints are sent first. Once Envoy accepts them, its listeners and routes follow, and finally
 unused resources are removed. A new cluster is first sent in an initial form without its health check and upgraded at
 the end: Envoy warms a health-checked cluster until all its endpoints have been checked, and accepts no other cluster
-in the meantime.
+in the meantime. A cluster that selects a role has no such form, because it would send writes to any instance.
 
 Protocol: https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol
 """
@@ -28,6 +28,7 @@ from iarnet.traffic.gateway.envoy.config.resources import (
     SECRET_TYPE,
     XdsResources,
 )
+from iarnet.traffic.gateway.envoy.config.role_clusters import is_role_cluster
 
 # The types within a step are sent without waiting, because Envoy accepts a cluster only once it has its endpoints.
 _STEPS = ((CLUSTER_TYPE, ENDPOINTS_TYPE), (LISTENER_TYPE, ROUTES_TYPE, SECRET_TYPE))
@@ -386,7 +387,7 @@ def _serialize(message: Message) -> SerializedXdsResource:
 
 
 def _initial_form(message: Message) -> SerializedXdsResource | None:
-    if not (isinstance(message, Cluster) and message.health_checks):
+    if not (isinstance(message, Cluster) and message.health_checks) or is_role_cluster(message.name):
         return None
     initial = Cluster()
     initial.CopyFrom(message)
