@@ -23,7 +23,7 @@ from iarnet.federation.sharing.domains import DomainIntake
 from iarnet.federation.sharing.traffic import BorrowedGateways
 from iarnet.models.activity_io import IssueCertificateInput
 from iarnet.models.app_traffic import AppTraffic
-from iarnet.models.component import Component, HealthCheck, Port
+from iarnet.models.component import Component, HealthCheck, Port, PortBackends
 from iarnet.models.domains import CertificateKind, Domain
 from iarnet.models.firewall import AppLink
 from iarnet.models.instance import Instance
@@ -208,7 +208,11 @@ async def test_hostile_configurations_are_refused_and_change_nothing(lender: Len
     long = route.model_copy(update={"cookies": {"c": "x" * 100_000}})
     target = ann.service.model_dump(include={"address", "subnet", "bridge", "component", "port"})
     links = tuple(AppLink(rule_id=f"r{n}", source="shop", access_port=61000 + n, **target) for n in range(10))
+    roles = PortBackends(components=tuple("abcdefgh"), port=1, check_port=2, check_path="/")
+    checked = tuple(each.model_copy(update={"protocol": "tcp", "backends": roles}) for each in many[:20])
     refusals = [
+        (change_service(backends=roles), "backends on a port other than TCP"),
+        (good.model_copy(update={"services": checked}), "more than 128 role checks"),
         *((good.model_copy(update={"routes": (each,), "links": links}), "on all listeners") for each in (wide, long)),
         (change_service(health=HealthCheck(type="http", path="/" * 3000)), "health check path"),
         *((change_endpoint(address=str(address)), "not an instance address") for address in foreign),

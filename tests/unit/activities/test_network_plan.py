@@ -13,7 +13,7 @@ from iarnet.apps.prepare.network_plan import NetworkingRequest, NetworkPlanner
 from iarnet.apps.prepare.snapshot import AppStateSnapshot
 from iarnet.errors import ProviderRefused
 from iarnet.models.app import Revision
-from iarnet.models.component import Component, EnvVar, Port, Volume
+from iarnet.models.component import Component, EnvVar, Port, PortBackends, QuorumMember, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement, ProviderAssignment
@@ -107,7 +107,7 @@ class World:
             number=self._epoch,
             commit="",
             tree="",
-            components=tuple(c.model_copy(update={"replicas": len(ids)}) for c, ids in placed),
+            components=tuple(c.model_copy(update={"replicas": c.replicas and len(ids)}) for c, ids in placed),
             edges=tuple(edges),
             images={c.name: "a" for c, _ in placed},
             created_at=datetime.now(UTC),
@@ -340,6 +340,46 @@ async def test_failover_calls_no_lost_provider_and_still_serves_what_waits_there
     plan = await world.deploy((WEB, "r"), (DB, "q"), (API, "p"), scope={"web", "api"})
     assert list_deployed(plan) == {"web"}
     assert world.list_served("r") == {"web": 20000, "db": None, "api": None}
+
+
+def replicate(providers: str) -> list[tuple[Component, str]]:
+    """Return `db` as the address of one member on each of the providers."""
+    names = tuple(f"m{n}" for n in range(len(providers)))
+    quorum = QuorumMember(group="db", wait=(), step_down=(), leave=())
+    backends = PortBackends(components=names, port=5432, check_port=8008, check_path="/primary")
+    port = Port(port=5432, protocol="tcp", publish="auto", backends=backends)
+    member = DB.model_copy(update={"aliases": (), "quorum": quorum})
+    return [
+        (DB.model_copy(update={"ports": (port,), "replicas": 0, "volumes": ()}), providers[0]),
+        *((member.model_copy(update={"name": name}), id) for name, id in zip(names, providers, strict=True)),
+    ]
+
+
+def list_backends(ports: Sequence[ServedPort]) -> tuple[int, Sequence[str]]:
+    (port,) = (port for port in ports if port.component == "db")
+    return port.address_index, port.backends.components if port.backends else ()
+
+
+async def test_an_address_with_backends_stays_and_is_published_with_each_of_them(world: World) -> None:
+    await world.deploy((API, "p"), (DB, "p"))
+    await world.deploy((API, "p"), *replicate("pq"))
+    assert list_backends(world.served["p"]) == (1, ("m0", "m1"))
+    assert all(world.list_served(id)["db"] for id in "pq")
+    assert world.get_spec("m1").gateway_hosts.keys() >= {"m0", "m1"}
+    assert not [note for note in world.notes if "cannot resolve" in note]
+
+    await world.deploy((API, "p"), *replicate("pr"), scope={"m1"})
+    assert list_backends(world.served["r"])[1] == ("m0", "m1")
+    assert world.list_served("r")["db"]
+
+    await world.deploy((API, "p"), *replicate("prq"))
+    assert "m2" in world.get_spec("m0").gateway_hosts
+
+    # The members serve until the single instance has taken over.
+    operations = await world.deploy((API, "p"), (DB, "p"))
+    first = next(op for op in operations.values() if op.kind == "serve" and op.provider_id == "p")
+    assert list_backends(first.serves) == (1, ("m0", "m1", "m2"))
+    assert list_backends(world.served["p"]) == (1, ())
 
 
 async def test_refuses_to_split_without_tunnels(world: World) -> None:
