@@ -1,6 +1,6 @@
 """Activities that turn a change request into a plan: resolve the revision, place it, diff, and reserve capacity."""
 
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from datetime import timedelta
@@ -44,6 +44,7 @@ from iarnet.errors import (
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.edge import Edge
+from iarnet.models.inference import ModelReplica
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
@@ -121,7 +122,9 @@ class PlanningActivities:
         retention: RetentionPolicy | None = None,
         settings: SettingsPlanner | None = None,
         record_replacements: RecordReplacements | None = None,
+        list_replicas: Callable[[], Sequence[ModelReplica]] = tuple,
     ) -> None:
+        self._list_replicas = list_replicas
         self._record_replacements = record_replacements
         self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
@@ -315,7 +318,7 @@ class PlanningActivities:
 
     async def _add_failure_points(self, plan: Plan, revision: Revision) -> Plan:
         placed = ((each.component, id) for each in plan.placement.assignments for id in each.provider_ids)
-        points = await load_failure_points(self._store, self._node, revision, placed)
+        points = await load_failure_points(self._store, self._node, revision, placed, self._list_replicas())
         points += await predict_domain_failure_points(self._store, revision, plan)
         notes = (f"{WARNING_PREFIX}single point of failure: {each.message} {each.remedy}" for each in points)
         return plan.model_copy(update={"notes": (*plan.notes, *notes)})

@@ -38,6 +38,7 @@ from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.failover import WaitingComponent
 from iarnet.planning.instance_problems import list_app_problems
 from iarnet.planning.key_continuity import with_kept_key_warnings
+from iarnet.planning.model_availability import explain_unavailable_models
 from iarnet.planning.plan_notes import drop_resolved_warnings
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.runtime.local_health import is_overloaded
@@ -176,11 +177,15 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
         each.model_copy(update={"storage_bytes": storage.get((name, each.name))}) for each in view.components
     )
     points: list[Problem] = []
+    problems = view.problems
     if found.revision and found.app.revision and found.app.status != "stopped":
         running = ((i.component, i.provider_id) for i in found.instances if i.state == "running")
-        points = await load_failure_points(store, context.node, found.revision, running)
+        replicas = context.inference.catalog.list_known_replicas() if context.inference else []
+        problems += tuple(explain_unavailable_models(found.revision.list_models(), replicas))
+        points = await load_failure_points(store, context.node, found.revision, running, replicas)
         points += await load_ingress_failure_points(store, context.domain_servers, found.revision)
-    return view.model_copy(update={"components": tuple(components), "single_points_of_failure": tuple(points)})
+    update = {"components": tuple(components), "problems": problems, "single_points_of_failure": tuple(points)}
+    return view.model_copy(update=update)
 
 
 async def load_app_views(store: Store, apps: Sequence[App]) -> list[AppView]:

@@ -120,6 +120,10 @@ class Revision(Value):
         """Return the Git tree that a component is built from."""
         return self.skipped_components.get(component, self.tree)
 
+    def list_models(self) -> list[str]:
+        """Return the names of the bound models."""
+        return [each.binding.model for each in self.bindings if each.binding.model]
+
     def list_bindings(self, component: str) -> list[ResourceBinding]:
         """Return the bindings of resources, but not of models, that apply to a component."""
         return [each.binding for each in self.bindings if component in each.components and not each.binding.model]

@@ -131,6 +131,7 @@ class ControlEntry(Value):
         environment_of: On an adopter, the application of which it was an environment or a preview.
         pending_import: On an adopter that has yet to write the configuration, whether it trusts its author.
         standbys: On the controller, why each running standby could not adopt the application; empty if it could.
+        standby_models: On the controller, the bound models that each running standby could not call without it.
     """
 
     record: ControlRecord
@@ -144,6 +145,7 @@ class ControlEntry(Value):
     environment_of: str = ""
     pending_import: Literal["trusted", "untrusted"] | None = None
     standbys: dict[str, str] = {}
+    standby_models: dict[str, tuple[str, ...]] = {}
 
     @property
     def claim(self) -> ControlClaim:
@@ -179,12 +181,14 @@ class WitnessReply(Value):
         sees_controller: Gossip lists the node in the question as running.
         adoption: The newest record, without its state, if the application was ever adopted.
         refusal: With `checks_standby`, why the member would not adopt the application; empty if it would.
+        unavailable_models: With `checks_standby`, the bound models that it could not call without the controller.
         replacements: Those in the member's newest record.
     """
 
     sees_controller: bool
     adoption: ControlRecord | None = None
     refusal: str = Field(default="", max_length=2000)
+    unavailable_models: tuple[str, ...] = Field(default=(), max_length=_MAX_LISTED)
     replacements: tuple[Replacement, ...] = Field(default=(), max_length=_MAX_LISTED)
 
 

@@ -108,11 +108,13 @@ class AppLink(Value):
     """A listener in the network of the application `source` that leads to a port of another one.
 
     `address`, `subnet` and `bridge` are those of the source's network. Tasks have one for each `project`.
+    `origin_id` is set if the source is an adopted application, whose network is in the scope of that node.
     """
 
     rule_id: str = Field(pattern=RULE_ID_PATTERN)
     source: AppName
     project: ProjectName = DEFAULT_PROJECT
+    origin_id: str = Field(default="", max_length=200)
     component: ComponentName
     port: _Port
     address: str

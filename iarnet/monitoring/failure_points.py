@@ -5,23 +5,30 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from iarnet.models.app import Revision
 from iarnet.models.control import ControlEntry
 from iarnet.models.domains import DomainServer
+from iarnet.models.inference import ModelReplica
 from iarnet.models.network import LIVE_STATUSES, Peer
 from iarnet.models.plan import Plan
 from iarnet.models.problem import Problem
 from iarnet.models.provider import ProviderState
 from iarnet.planning.high_availability import build_failure_point, list_component_failure_points
+from iarnet.planning.model_availability import list_model_failure_points
 from iarnet.store.base import Store
 from iarnet.traffic.domain_servers import DomainServerLookup, explain_unserved
 
 
 async def load_failure_points(
-    store: Store, node: str, revision: Revision, locations: Iterable[tuple[str, str]]
+    store: Store,
+    node: str,
+    revision: Revision,
+    locations: Iterable[tuple[str, str]],
+    replicas: Sequence[ModelReplica],
 ) -> list[Problem]:
     """Return the parts that the loss of one more machine would stop; none without `high_availability`.
 
     Args:
         node: The name of this node, which controls the application.
         locations: The component and the provider ID of each instance that runs or is planned.
+        replicas: The replicas of all models that this node knows.
     """
     if not revision.high_availability:
         return []
@@ -30,6 +37,7 @@ async def load_failure_points(
     entry = next((each for each in await store.controls.list(revision.app) if each.role == "controller"), None)
     return [
         *list_component_failure_points(revision, _group_by_machine(locations, states)),
+        *list_model_failure_points(revision.list_models(), replicas),
         *_explain_control(revision, entry, peers, node),
     ]
 
@@ -115,3 +123,9 @@ def _explain_control(
         for id, name in standbys.items():
             reason = entry.standbys.get(id, "It has not answered yet.")
             yield build_failure_point("", f"The standby {name} could not adopt {app}.", reason)
+    for id, name in standbys.items():
+        for model in (each for each in revision.list_models() if entry and each in entry.standby_models.get(id, ())):
+            remedy = f"Serve it on {name}, or on another node that {name} trusts (`iarnet network trust add NODE`)."
+            yield build_failure_point(
+                "", f"Without {node}, the standby {name} could not call the model {model}.", remedy
+            )

@@ -67,9 +67,6 @@ def list_component_failure_points(revision: Revision, machines: Mapping[str, Col
     """
     single = ((c, min(machines[c.name])) for c in revision.components if len(machines.get(c.name, ())) == 1)
     found = [each for component, where in single for each in _explain_component(revision.app, component, where)]
-    for model in filter(None, (each.binding.model for each in revision.bindings)):
-        message = f"The model {model} is called through this node, so no other node can adopt the application."
-        found.append(build_failure_point("", message, "Unbind it, and set `OPENAI_BASE_URL` and a token yourself."))
     for resource in sorted({each.binding.resource for each in revision.bindings if not each.binding.model}):
         message = f"The resource {resource} is not replicated."
         found.append(build_failure_point("", message, f"Check its backups with `iarnet backups ls {resource}`."))

@@ -8,7 +8,7 @@ from sqlalchemy import Connection, bindparam, delete, select, update
 
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic, restrict_services, select_traffic
-from iarnet.models.firewall import FirewallRule
+from iarnet.models.firewall import AppLink, FirewallRule
 from iarnet.models.model_binding import MODELS_APP
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.planning.rollout_routes import add_rollout_routes
@@ -152,6 +152,28 @@ class SqlTrafficRepository:
     async def delete_borrowed(self, name: str) -> None:
         """Delete a borrowed configuration."""
         await self._write(lambda connection: delete_rows(connection, tables.borrowed_traffic, name=name))
+
+    async def delete_previous_model_links(
+        self, provider_id: str, links: Sequence[AppLink], *, borrower_id: str = ""
+    ) -> list[str]:
+        """Read and rewrite the configurations in one transaction."""
+        sources = {(link.origin_id, link.source) for link in links if link.origin_id}
+
+        def work(connection: Connection) -> list[str]:
+            increment_traffic_version(connection)
+            changed = []
+            for each in select_rows(connection, _BORROWED, provider_id=provider_id).scalars().all():
+                kept = tuple(
+                    x for x in each.traffic.links if (x.origin_id or each.origin_id, x.source) not in sources
+                )
+                if each.app == MODELS_APP and each.origin_id != borrower_id and kept != each.traffic.links:
+                    borrowed = each.model_copy(update={"traffic": each.traffic.model_copy(update={"links": kept})})
+                    values = {"provider_id": provider_id, "traffic": borrowed}
+                    upsert_row(connection, tables.borrowed_traffic, {"name": each.name}, values)
+                    changed.append(each.name)
+            return changed
+
+        return await self._database.write(work) if sources else []
 
     async def get_version(self) -> int:
         """Read the traffic version counter."""

@@ -24,9 +24,11 @@ from iarnet.federation.sharing.traffic import BorrowedGateways
 from iarnet.models.activity_io import IssueCertificateInput
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.component import Component, HealthCheck, Port, PortBackends
+from iarnet.models.control import ControlClaim, ControlEntry, ControlRecord
 from iarnet.models.domains import CertificateKind, Domain
 from iarnet.models.firewall import AppLink
 from iarnet.models.instance import Instance
+from iarnet.models.model_binding import MODELS_APP, MODELS_PORT
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
@@ -73,8 +75,8 @@ class Borrower:
     def create_gateway(self) -> PeerGateway:
         return PeerGateway(self.store, self.secrets, lambda: self.owner, self.call)
 
-    async def configure(self, traffic: AppTraffic, *, epoch: int = 1, version: int = 1000) -> None:
-        request = ConfigureRequest(app="shop", provider_id="owner", epoch=epoch, version=version, traffic=traffic)
+    async def configure(self, traffic: AppTraffic, *, epoch: int = 1, version: int = 1000, app: str = "shop") -> None:
+        request = ConfigureRequest(app=app, provider_id="owner", epoch=epoch, version=version, traffic=traffic)
         await self.call(CONFIGURE_GATEWAY, request.model_dump_json().encode())
 
     async def add_domain(self, host: str, certificate: CertificateKind = "none") -> str:
@@ -162,6 +164,32 @@ async def test_links_open_only_in_the_callers_own_networks(lender: Lender) -> No
     stored = await lender.node.store.traffic.list_app_traffic(LOCAL_PROVIDER_ID)
     opened = [(link.source, link.address, link.bridge) for traffic in stored.values() for link in traffic.links]
     assert opened == [("billing", own.addresses[0], own.bridge)]
+
+
+async def test_only_its_adopter_replaces_the_link_from_an_application_to_models(lender: Lender) -> None:
+    ann, bob, node = lender.ann, lender.bob, lender.node
+    provider, sources = (await node.get_scope("ann")).provider, ("billing", "blog")
+    network, *_ = [await provider.ensure_network(app) for app in (MODELS_APP, *sources)]
+    router = ann.service.model_copy(update={"address": network.addresses[0], "host_port": None})
+    target = router.model_dump(include={"address", "subnet", "bridge", "component", "port"})
+    links = tuple(AppLink(rule_id=each, source=each, access_port=MODELS_PORT, **target) for each in sources)
+    await ann.configure(AppTraffic(services=(router,), links=links), app=MODELS_APP)
+
+    async def claim_links(version: int) -> dict[str, list[str]]:
+        """Let bob request both links, and return the borrowers whose links each source then has."""
+        claimed = tuple(each.model_copy(update={"origin_id": ann.member.id}) for each in links)
+        await bob.configure(AppTraffic(services=(bob.service,), links=claimed), version=version)
+        stored = await node.store.traffic.list_borrowed(LOCAL_PROVIDER_ID)
+        opened = [(link.source, each.origin_id) for each in stored for link in each.traffic.links]
+        return {source: [id for name, id in opened if name == source] for source in sources}
+
+    assert await claim_links(1000) == {"billing": [ann.member.id], "blog": [ann.member.id]}
+    names = {"origin_id": ann.member.id, "origin_name": "ann", "controller_id": bob.member.id}
+    claim = ControlClaim.model_validate(
+        names | {"controller_name": "bob", "app": "billing", "created_at": clock(), "epoch": 9}
+    )
+    await node.sharing.controllers.save(ControlEntry(record=ControlRecord(claim=claim, certificate="", signature="")))
+    assert await claim_links(1001) == {"billing": [bob.member.id], "blog": [ann.member.id]}
 
 
 async def test_borrowers_with_the_same_names_stay_apart(lender: Lender) -> None:

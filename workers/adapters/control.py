@@ -20,6 +20,7 @@ from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.standby import StandbyService
 from iarnet.federation.forwarded_requests import ApiForwarding
+from iarnet.inference.catalog import ModelCatalog
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
 from iarnet.models.backup_target import OpenTargetRequest
@@ -43,12 +44,18 @@ class NodeControl:
     """Implements `ControlHost`."""
 
     def __init__(
-        self, local: LocalAdapters, client: Client, sharing: NodeSharing, peer_providers: PeerProviderSupervisor
+        self,
+        local: LocalAdapters,
+        client: Client,
+        sharing: NodeSharing,
+        peer_providers: PeerProviderSupervisor,
+        models: ModelCatalog,
     ) -> None:
         node, store, network, clock = local.settings.node_name, local.store, local.network, local.clock
         self.wait_for_network = network.wait_until_started
         self.get_credentials = network.get_credentials
         self.list_peers = network.list_peers
+        self.list_replicas = models.list_known_replicas
         self.is_trusted_with_secrets = network.is_trusted_with_secrets
         self.allows_remote_access = network.allows_remote_access
         self.attach_providers = peer_providers.attach_adopted

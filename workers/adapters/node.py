@@ -120,10 +120,12 @@ async def open_node_adapters(
     )
     await groups.table.load()
 
-    control = NodeControl(local, client, sharing, peer_providers)
+    control = NodeControl(local, client, sharing, peer_providers, inference.catalog)
     watches = WatchActivities(store, providers, monitors, client, clock, control.standby.require_majority)
     select_node = standalone_node_selector(node)
-    model_paths = ModelPaths(store, providers, local.gateways, clock, local_id=local_id, owner=owner)
+    model_paths = ModelPaths(
+        store, providers, local.gateways, clock, local_id=local_id, owner=owner, get_node_id=network.get_node_id
+    )
     return NodeAdapters(
         **vars(local),
         client=client,

@@ -52,6 +52,7 @@ def wire_planning(node: NodeAdapters) -> Wiring:
         default_domains=DefaultDomains(
             store, partial(ensure_certificate_watch, node.client, changed=True), settings.default_domains
         ),
+        list_replicas=node.inference.catalog.list_known_replicas,
         record_replacements=node.control.standby.record_replacements,
         settings=SettingsPlanner(
             store=store,

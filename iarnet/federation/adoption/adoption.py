@@ -8,7 +8,12 @@ from contextlib import suppress
 from pydantic import ValidationError
 
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, InvalidInput, NotFound, StaleEpoch
-from iarnet.federation.adoption.app_state import list_missing_git_credentials, translate_state
+from iarnet.federation.adoption.app_state import (
+    list_bound_models,
+    list_missing_git_credentials,
+    omit_model_bindings,
+    translate_state,
+)
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.losses import list_losses
@@ -32,12 +37,14 @@ from iarnet.models.control import (
     derive_adoption_epoch,
 )
 from iarnet.models.deployment import Deployment
+from iarnet.models.inference import ModelReplica
 from iarnet.models.network import LIVE_STATUSES
 from iarnet.models.peer_workloads import find_component_refusal
 from iarnet.models.project import DEFAULT_PROJECT, PROJECT_NAME_PATTERN
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import ProviderLimits
 from iarnet.network.base import SealingCredentials
+from iarnet.planning.model_availability import select_unavailable_models
 from iarnet.providers.peer.candidates import describe_adopted_provider
 
 _CALL_TIMEOUT_S = 10.0
@@ -103,6 +110,11 @@ class AdoptionService:
         """Raise the error with which the adoption of a record's application would be refused."""
         await self._prepare_import(self._require_admin(), record)
 
+    def list_unavailable_models(self, record: ControlRecord) -> list[str]:
+        """Return the bound models of a record's application that this node could not call without its controller."""
+        state = open_record(self._require_admin(), record)
+        return select_unavailable_models(list_bound_models(state), self._list_remaining_replicas(record.claim))
+
     def trusts_controller(self, claim: ControlClaim) -> bool:
         """Return whether the signer of a claim is an admin node, or one that this node trusts with secrets."""
         host = self._context.host
@@ -124,6 +136,12 @@ class AdoptionService:
                 kept = tuple(id for id in entry.trusted_nodes if id not in ids)
                 await self._context.table.save(entry.model_copy(update={"trusted_nodes": kept}))
 
+    def _list_losses(self, claim: ControlClaim, state: AppState) -> tuple[str, ...]:
+        return list_losses(state, self._list_remaining_replicas(claim), is_trusted=self.trusts_controller(claim))
+
+    def _list_remaining_replicas(self, claim: ControlClaim) -> list[ModelReplica]:
+        return [each for each in self._context.host.list_replicas() if each.node != claim.controller_name]
+
     def _resolve_nodes(self, nodes: Collection[str]) -> set[str]:
         return {*nodes, *(peer.info.id for peer in self._context.host.list_peers() if peer.info.name in nodes)}
 
@@ -131,7 +149,7 @@ class AdoptionService:
         refusal, notes = "", tuple[str, ...]()
         try:
             record = await self._fetch_record(credentials, claim.key)
-            notes = list_losses(open_record(credentials, record), is_trusted=self.trusts_controller(claim))
+            notes = self._list_losses(claim, open_record(credentials, record))
             await self._prepare_import(credentials, record)
         except IarnetError as error:
             refusal = f"{error.message} {error.hint}".strip()
@@ -222,6 +240,8 @@ class AdoptionService:
             for each in recorded.providers
         }
         state = translate_state(recorded, providers, owner=self._owner, epoch=epoch, project=project)
+        if not prepared.is_trusted:  # before this node signs the state, because the next adopter trusts its signature
+            state = omit_model_bindings(state)
         missing = {*await prepared.store_secrets(), *list_missing_git_credentials(recorded)}
         claim = previous.model_copy(
             update={"controller_id": member.id, "controller_name": member.name, "epoch": epoch, "version": 0}
@@ -233,7 +253,7 @@ class AdoptionService:
             holders=tuple(sorted({*(each.node_id for each in state.providers), *claim.witness_ids} - {member.id})),
             aliases=state.aliases,
             missing_secrets=tuple(sorted(missing)),
-            notes=list_losses(recorded, is_trusted=prepared.is_trusted),
+            notes=self._list_losses(previous, recorded),
             trusted_nodes=recorded.trusted_nodes,
             environment_of=recorded.environment_of,
             pending_import="trusted" if prepared.is_trusted else "untrusted",
@@ -384,12 +404,6 @@ class AdoptionService:
             raise Conflict(
                 f"{app} mounts the files of {mount.resource}, which only the node that deployed it may do.",
                 where=mount.resource,
-                hint="Restore that node, or restore a backup here.",
-            )
-        for model in filter(None, (each.model for each in state.configuration.bindings)):
-            raise Conflict(
-                f"{app} calls the model {model} through the node that deployed it.",
-                where=model,
                 hint="Restore that node, or restore a backup here.",
             )
         if {*state.configuration.bound_resources} != {b.resource.name for b in state.bound_resources}:

@@ -184,6 +184,17 @@ def list_missing_git_credentials(state: AppState) -> set[str]:
     return set() if "git" in state.credentials else names
 
 
+def list_bound_models(state: AppState) -> list[str]:
+    """Return the models in an application's configuration."""
+    return [each.model for each in state.configuration.bindings if each.model]
+
+
+def omit_model_bindings(state: AppState) -> AppState:
+    """Return a state whose configuration binds no model. The keys that its instances have are then invalid."""
+    kept = tuple(each for each in state.configuration.bindings if not each.model)
+    return state.model_copy(update={"configuration": state.configuration.model_copy(update={"bindings": kept})})
+
+
 def translate_state(
     state: AppState, providers: Mapping[str, ProviderState], *, owner: str, epoch: int, project: str
 ) -> AppState:

@@ -5,6 +5,7 @@ from typing import Protocol
 
 from iarnet.models.control import ControlClaim
 from iarnet.models.domains import Certificate, Domain
+from iarnet.models.inference import ModelReplica
 from iarnet.models.network import Peer
 from iarnet.network.base import SealingCredentials
 
@@ -20,6 +21,9 @@ class ControlHost(Protocol):
 
     def list_peers(self) -> Sequence[Peer]:
         """Return the other members."""
+
+    def list_replicas(self) -> Sequence[ModelReplica]:
+        """Return the replicas of the models that this node serves, or that members advertise."""
 
     def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
         """Return whether a member may receive this node's secrets."""

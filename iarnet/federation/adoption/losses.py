@@ -1,17 +1,34 @@
 """The losses of an adoption. The same list is shown before and after it."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from iarnet.federation.adoption.app_state import find_upload, list_missing_git_credentials, map_target_secrets
+from iarnet.federation.adoption.app_state import (
+    find_upload,
+    list_bound_models,
+    list_missing_git_credentials,
+    map_target_secrets,
+)
 from iarnet.models.control import MAX_UPLOAD_BYTES, AppState
+from iarnet.models.inference import ModelReplica
 from iarnet.models.quantity import format_size
+from iarnet.planning.model_availability import explain_unavailable_models
 
 _TRUST_REMEDY = "Its controller must trust all admin nodes (`iarnet network trust add NODE`)"
 
 
-def list_losses(state: AppState, *, is_trusted: bool) -> tuple[str, ...]:
-    """Describe what an adopter lacks, with the remedies. `is_trusted` means that it trusts the controller."""
-    return (*_list_source_losses(state), *_list_backup_losses(state, is_trusted), *_list_other_losses(state))
+def list_losses(state: AppState, replicas: Sequence[ModelReplica], *, is_trusted: bool) -> tuple[str, ...]:
+    """Describe what an adopter lacks, with the remedies.
+
+    Args:
+        replicas: The replicas of models that the adopter knows, except those of the controller.
+        is_trusted: The adopter trusts the controller.
+    """
+    return (
+        *_list_source_losses(state),
+        *_list_backup_losses(state, is_trusted),
+        *_list_model_losses(state, replicas, is_trusted),
+        *_list_other_losses(state),
+    )
 
 
 def find_target_obstacle(state: AppState, *, is_trusted: bool) -> str:
@@ -70,6 +87,18 @@ def _list_backup_losses(state: AppState, is_trusted: bool) -> Iterator[str]:
         )
 
 
+def _list_model_losses(state: AppState, replicas: Sequence[ModelReplica], is_trusted: bool) -> Iterator[str]:
+    if is_trusted:
+        for each in explain_unavailable_models(list_bound_models(state), replicas):
+            yield f"{each.message} {each.remedy}"
+        return
+    for model in list_bound_models(state):
+        yield (
+            f"The binding of the model {model} is not carried over, because the adopter does not trust the "
+            f"controller. Bind it again with `iarnet resources bind -a {state.app.name} {model}`."
+        )
+
+
 def _list_other_losses(state: AppState) -> Iterator[str]:
     app, configuration = state.app.name, state.configuration
     for name in sorted(name for name, secret in state.secrets.items() if secret is None):
@@ -85,8 +114,6 @@ def _list_other_losses(state: AppState) -> Iterator[str]:
         yield f"{app} is no longer an environment of {state.environment_of}, and inherits no further variables."
     for pool in sorted({c.placement.pool for c in state.revision.components if c.placement and c.placement.pool}):
         yield f"The pool {pool} is not carried over. Create one with that name on the adopter."
-    for model in filter(None, (each.model for each in configuration.bindings)):
-        yield f"{app} cannot be adopted while it is bound to the model {model}."
     if state.bound_apps:
         yield f"A binding of {app} works only once its application is adopted too: {', '.join(state.bound_apps)}."
     for each in state.bound_resources:

@@ -69,13 +69,15 @@ class StandbyService:
             raise InvalidInput("The question to a witness is malformed.", where="payload", hint=hint) from None
         entry = self._context.table.find((query.origin_id, query.app))
         is_from_controller = entry is not None and entry.claim.controller_id == member.id
-        refusal = _NO_RECORD
+        refusal, models = _NO_RECORD, list[str]()
         if entry and is_from_controller and query.checks_standby:
             refusal = await self._find_refusal(entry)
+            models = [] if refusal else self._adoption.list_unavailable_models(entry.record)
         reply = WitnessReply(
             sees_controller=self.is_running(query.controller_id),
             adoption=entry.record.omit_state() if entry and entry.claim.epoch else None,
             refusal=refusal,
+            unavailable_models=tuple(models),
             replacements=entry.claim.replacements if entry else (),
         )
         return reply.model_dump_json().encode()
@@ -208,11 +210,13 @@ class StandbyService:
         """Store which of the running standbys could adopt the application, and why the others could not."""
         if claim.key not in self._confirmed:  # now, so that a later partition does not keep a singleton from healing
             await self._has_majority(claim, sees_controller=None)
-        found = {id: reply.refusal async for id, reply in self._ask(claim, standbys, checks_standby=True)}
+        replies = {id: reply async for id, reply in self._ask(claim, standbys, checks_standby=True)}
+        found = {id: reply.refusal for id, reply in replies.items()}
+        models = {id: reply.unavailable_models for id, reply in replies.items() if reply.unavailable_models}
         async with self._context.table.lock:
             entry = self._context.table.find(claim.key)
-            if entry and entry.role == "controller" and entry.standbys != found:
-                await self._context.table.save(entry.model_copy(update={"standbys": found}))
+            if entry and entry.role == "controller" and (entry.standbys, entry.standby_models) != (found, models):
+                await self._context.table.save(entry.model_copy(update={"standbys": found, "standby_models": models}))
         is_pending = len(found) < len(standbys) or _NO_RECORD in found.values()
         return _RETRY_S if is_pending else _REVIEW_INTERVAL_S
 

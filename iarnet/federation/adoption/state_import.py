@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from iarnet.analysis.component_names import make_unique_name
+from iarnet.data.bindings.connections import build_model_binding
 from iarnet.data.configuration.writer import ConfigurationWriter
 from iarnet.data.resources.external import require_allowed_host
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput
@@ -193,9 +194,15 @@ class StateImport:
                 await store.resources.create(resource)
         applied = {each.binding.resource: each.binding for each in self.state.revision.bindings}
         for options in self.state.configuration.bindings:
-            binding = writer.build_binding(options, await store.resources.get(options.resource))
             # A binding that differs from the revision's counts as a change of all components.
-            if same := applied.get(options.resource):
+            same = applied.get(options.resource)
+            if options.model:
+                # The time selects the key that the instances have, and only among the application's own secrets.
+                created_at = same.created_at if same else writer.now
+                binding = build_model_binding(options, writer.app, actor=writer.actor, now=created_at)
+            else:
+                binding = writer.build_binding(options, await store.resources.get(options.resource))
+            if same:
                 binding = binding.model_copy(
                     update=same.model_dump(include={"created_at", "created_by", "copy_data"})
                 )

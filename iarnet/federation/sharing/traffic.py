@@ -22,6 +22,7 @@ from iarnet.errors import (
     PayloadTooLarge,
     PortTaken,
     ProviderRefused,
+    ProviderUnavailable,
     StaleEpoch,
 )
 from iarnet.federation.sharing.domains import DomainIntake
@@ -43,7 +44,7 @@ from iarnet.models.peer_traffic import (
     QueryResponse,
 )
 from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
-from iarnet.models.sharing import PeerLease
+from iarnet.models.sharing import PeerLease, join_remote_id
 from iarnet.models.traffic import AppNetwork, Endpoint
 from iarnet.models.tunnels import AppTunnels
 from iarnet.network.base import PeerMethods
@@ -178,11 +179,19 @@ class BorrowedGateways:
             raise refusal
         if not any(each.app == request.app and each.is_open for each in await self._leases.list_scope(scope.scope)):
             return ConfigureResponse()
+        await self._close_previous_links(scope, member, request.traffic.links)
         async with scope.hold_lease(request.app) as lease, scope.lock_network(request.app):
             try:
                 return await self._configure(scope, lease, request, member)
             except (ProviderRefused, PortTaken) as error:
                 raise GatewayRefused(error.message, where=error.where, hint=error.hint) from error
+
+    async def _close_previous_links(self, scope: MemberScope, member: Member, links: tuple[AppLink, ...]) -> None:
+        """Free the addresses that the caller needs in the networks of the applications that it has adopted."""
+        provider_id, gateway = scope.scope.provider_id, self._gateways.get(scope.scope.provider_id)
+        adopted = [each for each in links if await self._find_adopted_scope(scope, member, each)]
+        for name in await self._store.delete_previous_model_links(provider_id, adopted, borrower_id=member.id):
+            await gateway.refresh(name)
 
     async def _configure(
         self, scope: MemberScope, lease: PeerLease, request: ConfigureRequest, member: Member
@@ -198,7 +207,9 @@ class BorrowedGateways:
         if before and (request.epoch, request.version) <= (before.epoch, before.version):
             return ConfigureResponse(newer_version=before.version)
         previous = before.traffic if before else AppTraffic()
-        traffic = await self._admit(scope, lease, request, previous) if request.traffic.services else AppTraffic()
+        traffic = (
+            await self._admit(scope, member, lease, request, previous) if request.traffic.services else AppTraffic()
+        )
         await self._claim_new_ports(scope, lease, traffic, previous)
         old_domains = before.domains if before else ()
         domains = await self._intake.admit(
@@ -238,7 +249,7 @@ class BorrowedGateways:
         return ConfigureResponse()
 
     async def _admit(
-        self, scope: MemberScope, lease: PeerLease, request: ConfigureRequest, previous: AppTraffic
+        self, scope: MemberScope, member: Member, lease: PeerLease, request: ConfigureRequest, previous: AppTraffic
     ) -> AppTraffic:
         """Return the configuration under this node's names. Raises `GatewayRefused` unless all of it is allowed."""
         self._refuse(_find_limit_violations(request.traffic))
@@ -256,7 +267,33 @@ class BorrowedGateways:
         for service in traffic.services:
             if service.host_port:
                 self._leases.accounting.require_publishable(service.host_port, service.host_ip)
-        return traffic.model_copy(update={"links": await _locate_links(scope, request.traffic.links)})
+        return traffic.model_copy(update={"links": await self._locate_links(scope, member, request.traffic.links)})
+
+    async def _locate_links(
+        self, scope: MemberScope, member: Member, links: tuple[AppLink, ...]
+    ) -> tuple[AppLink, ...]:
+        """Move each link into the network that its source has here, whatever location the caller has named.
+
+        A link is dropped if the source has no network or another controller. It must not block the rest of the app.
+        """
+        located = []
+        for link in links:
+            source = await self._find_adopted_scope(scope, member, link) if link.origin_id else scope
+            if source is None or source.find_control_refusal(link.source):
+                continue
+            lookup = require_network_lookup(source.partition.provider)
+            if network := await lookup.find_network(link.source, link.project):
+                location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
+                located.append(link.model_copy(update=location))
+        return tuple(located)
+
+    async def _find_adopted_scope(self, scope: MemberScope, member: Member, link: AppLink) -> MemberScope | None:
+        """Return the scope of the origin that a link names, if the caller has adopted the link's source."""
+        if link.origin_id:
+            with suppress(ProviderUnavailable):
+                found = await self._scopes.get_scope(member, join_remote_id(scope.scope.provider_id, link.origin_id))
+                return None if found.find_control_refusal(link.source) else found
+        return None
 
     async def _find_network(self, scope: MemberScope, lease: PeerLease, traffic: AppTraffic) -> AppNetwork:
         count = max(service.address_index for service in traffic.services) + 1
@@ -394,19 +431,6 @@ def _localize(request: ConfigureRequest, lease: PeerLease) -> AppTraffic:
         imported=tuple(rename(endpoint, name_remote(endpoint.provider_id)) for endpoint in traffic.imported),
         tunnels=tunnels,
     )
-
-
-async def _locate_links(scope: MemberScope, links: tuple[AppLink, ...]) -> tuple[AppLink, ...]:
-    """Move each link into the network that its source has in the caller's scope, whatever the caller has named.
-
-    A link is dropped if the source has no network or another controller. It must not block the rest of the app.
-    """
-    located = []
-    for link in (link for link in links if not scope.find_control_refusal(link.source)):
-        if network := await require_network_lookup(scope.partition.provider).find_network(link.source, link.project):
-            location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
-            located.append(link.model_copy(update=location))
-    return tuple(located)
 
 
 def _find_foreign_services(traffic: AppTraffic, network: AppNetwork) -> Iterator[str]:

@@ -24,7 +24,7 @@ _CHECKS: dict[Capability, _Check] = {
     "task_files": _Check(lambda p: p.capabilities.task_files, "cannot transfer them"),
     "allow-app": _Check(lambda p: "allow-app" in p.capabilities.firewall, "cannot connect applications"),
     "models": _Check(
-        lambda p: "allow-app" in p.capabilities.firewall and p.capabilities.tunnels and not p.adopted_origin_id,
+        lambda p: "allow-app" in p.capabilities.firewall and p.capabilities.tunnels,
         "has no gateway that leads to this node",
         "set `builds.registry` or `gateway.image`",
     ),

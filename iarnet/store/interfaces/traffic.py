@@ -5,6 +5,7 @@ from typing import Protocol
 
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.firewall import AppLink
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 
 
@@ -93,6 +94,15 @@ class TrafficRepository(Protocol):
 
     async def delete_borrowed(self, name: str) -> None:
         """Delete the configuration of another node's app. Unknown names are ignored."""
+        ...
+
+    async def delete_previous_model_links(
+        self, provider_id: str, links: Sequence[AppLink], *, borrower_id: str = ""
+    ) -> list[str]:
+        """Delete the borrowed links to models that an adopter's `links` replace, because their controller is lost.
+
+        `borrower_id` is the adopter, unless that is this node. Return the names of the changed configurations.
+        """
         ...
 
     async def get_version(self) -> int:

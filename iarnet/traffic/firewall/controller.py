@@ -364,7 +364,9 @@ class FirewallController:
         }
         linked = set()
         for target in {MODELS_APP, *(rule.app for rule in await self._store.firewall.list_rules(source_app=app))}:
-            other = await self._store.traffic.get_app_traffic(target, provider_id)
+            paths = self._model_paths if target == MODELS_APP else None
+            serving_id = paths and await paths.find_serving_id(provider_id)
+            other = await self._store.traffic.get_app_traffic(target, serving_id or provider_id)
             linked |= {
                 (link.address, link.access_port, service.transport)
                 for link in other.links

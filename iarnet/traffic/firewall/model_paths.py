@@ -2,11 +2,14 @@
 
 The router is the only endpoint of `MODELS_APP`, on the node's own gateway. Other providers serve that application
 through tunnels. Its `FirewallState` on a provider has an `allow-app` rule for each client network there.
+
+The provider of an adopted application is its origin's scope on a machine, where `MODELS_APP` is the origin's. So the
+adopter serves its own in its own scope on that machine, and links the client's network across the two.
 """
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Address
@@ -21,7 +24,9 @@ from iarnet.models.model_binding import (
     MODELS_EPOCH,
     MODELS_PORT,
     derive_router_address,
+    is_model_key,
 )
+from iarnet.models.sharing import split_remote_id
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.traffic import PENDING_ADDRESS, AppNetwork, Endpoint, Service
 from iarnet.models.workload import is_task_app
@@ -46,13 +51,23 @@ class ModelPaths:
     """
 
     def __init__(
-        self, store: Store, providers: Providers, gateways: Gateways, clock: Clock, *, local_id: str, owner: str
+        self,
+        store: Store,
+        providers: Providers,
+        gateways: Gateways,
+        clock: Clock,
+        *,
+        local_id: str,
+        owner: str,
+        get_node_id: Callable[[], str],
     ) -> None:
         self._store = store
         self._providers = providers
         self._gateways = gateways
         self._clock = clock
         self._local_id = local_id
+        self._get_node_id = get_node_id
+        self._restored: set[tuple[str, str]] = set()
         self._endpoint = Endpoint(
             app=MODELS_APP,
             component=MODELS_COMPONENT,
@@ -66,7 +81,7 @@ class ModelPaths:
 
     @property
     def controller(self) -> Controller:
-        """The controller that closes paths. One provider never delays another."""
+        """The controller that closes paths and opens those of adopted instances. No provider delays another."""
         return Controller(
             "model-paths",
             self._list_passes,
@@ -82,7 +97,10 @@ class ModelPaths:
         Raises:
             IarnetError: A gateway is not running, a tunnel does not work, or the router does not listen.
         """
-        id, project = provider.info.id, spec.network_project
+        if (id := await self.find_serving_id(provider.info.id)) is None:
+            message = f"The owner of {provider.info.id} does not offer it to this node, so it cannot reach models."
+            raise GatewayUnavailable(message, where=provider.info.id, hint="See `iarnet network peers ls`.")
+        serving, project = self._providers.get(id), spec.network_project
         for each in {id, self._local_id}:
             if isinstance(self._gateways.get(each), NoopGateway):
                 message = f"Models are reached through gateways, and that of {each} is not running."
@@ -102,15 +120,53 @@ class ModelPaths:
         )
         async with self._locks[id]:
             rules = {rule.id: rule} | {each.id: each for each in await self._list_rules(id)}
-            await self._apply(provider, [*rules.values()])
+            await self._apply(serving, [*rules.values()])
         await self._await_router()
         if id != self._local_id:
             await self._await_tunnel(id)
 
+    async def find_serving_id(self, provider_id: str) -> str | None:
+        """Return the provider that serves the router to instances on another; None if it is not advertised.
+
+        That is the provider itself, unless it is the scope of adopted applications.
+        """
+        client = next((each.info for each in self._providers.all() if each.info.id == provider_id), None)
+        if client is None or not client.adopted_origin_id:
+            return provider_id
+        plain_id = split_remote_id(client.remote_id)[0]
+        if client.node_id == self._get_node_id():
+            return plain_id
+        infos = (state.info for state in await self._store.providers.list_states())
+        return next((each.id for each in infos if (each.node_id, each.remote_id) == (client.node_id, plain_id)), None)
+
     async def _list_passes(self) -> dict[str, KeyedPass]:
         if not (states := await self._store.firewall.list_states(MODELS_APP)):
             await self._close_router()
-        return {state.provider_id: partial(self._review, state.provider_id) for state in states}
+        adopted = await self._list_adopted_clients()
+        self._restored &= adopted
+        passes: dict[str, KeyedPass] = {each.provider_id: partial(self._review, each.provider_id) for each in states}
+        return passes | {f"{app} on {id}": partial(self._restore, app, id) for app, id in adopted}
+
+    async def _list_adopted_clients(self) -> set[tuple[str, str]]:
+        """Return the adopted applications that are bound to models, each with the active providers that run it."""
+        if not (ids := {each.info.id for each in self._providers.all() if each.info.adopted_origin_id}):
+            return set()
+        store = self._store
+        ids &= {state.info.id for state in await store.providers.list_states() if state.status == "active"}
+        apps = {each.app for each in await store.resource_bindings.list_bindings() if each.model}
+        instances = [each for app in apps for each in await store.instances.list(app)]
+        return {(each.app, each.provider_id) for each in instances if each.provider_id in ids}
+
+    async def _restore(self, app: str, provider_id: str) -> float:
+        """Open the path of instances that an earlier controller has started."""
+        for instance in await self._store.instances.list(app, provider_id):
+            if (app, provider_id) in self._restored:
+                break
+            spec = await self._store.instances.get_spec(instance.name)
+            if spec and any(map(is_model_key, spec.env)):
+                await self.open(self._providers.get(provider_id), spec)
+                self._restored.add((app, provider_id))
+        return _REVIEW_INTERVAL_S
 
     async def _review(self, provider_id: str) -> float:
         async with self._locks[provider_id]:
@@ -137,13 +193,17 @@ class ModelPaths:
             if any(each.model for each in await store.resource_bindings.list_bindings(app)):
                 # A change that stops an instance before it starts the next has none for a moment.
                 is_changing = (await store.apps.get(app)).status in CHANGING_STATUSES
-                return is_changing or bool(await store.instances.list(app, provider_id))
+                ids = {each.provider_id for each in await store.instances.list(app)}
+                return is_changing or provider_id in [await self.find_serving_id(id) for id in ids]
         return False
 
     async def _apply(self, provider: Provider, rules: Sequence[FirewallRule]) -> None:
         """Store a provider's rules and apply them. Networks are looked up again, since one may have been replaced."""
         id, is_native = provider.info.id, provider.info.capabilities.native_services
-        links = () if is_native else [link for rule in rules if (link := await _find_link(provider, rule))]
+        links = () if is_native else [link for rule in rules if (link := await self._find_link(provider, rule))]
+        if not provider.info.node_id:  # the owner of a peer's provider does this itself
+            for name in await self._store.traffic.delete_previous_model_links(id, links):
+                await self._gateways.get(id).refresh(name)
         state = FirewallState(app=MODELS_APP, provider_id=id, applied=tuple(rules), links=tuple(links))
         if [state] != await self._store.firewall.list_states(MODELS_APP, id):
             await self._store.firewall.save_state(state)
@@ -151,6 +211,16 @@ class ModelPaths:
         if id != self._local_id:
             network = None if is_native else await require_app_networks(provider).ensure_network(MODELS_APP)
             await self._gateways.get(id).serve(MODELS_APP, id, [_build_service(id, network)])
+
+    async def _find_link(self, serving: Provider, rule: FirewallRule) -> AppLink | None:
+        app = rule.source_app or ""
+        claim = next((each.claim for each in await self._store.controls.list(app) if each.is_adopted_here), None)
+        if claim is None:
+            return await _build_link(serving, rule)
+        for client in (each for each in self._providers.all() if each.info.adopted_origin_id == claim.origin_id):
+            if await self.find_serving_id(client.info.id) == serving.info.id:
+                return await _build_link(client, rule)
+        return None
 
     async def _close(self, provider: Provider) -> None:
         """Remove the service from a provider. Its state goes last, so that a failure is retried."""
@@ -209,7 +279,7 @@ class ModelPaths:
             ) from None
 
 
-async def _find_link(provider: Provider, rule: FirewallRule) -> AppLink | None:
+async def _build_link(provider: Provider, rule: FirewallRule) -> AppLink | None:
     app, project = rule.id.split(".")
     if (network := await require_network_lookup(provider).find_network(app, project)) is None:
         return None
@@ -217,6 +287,7 @@ async def _find_link(provider: Provider, rule: FirewallRule) -> AppLink | None:
         rule_id=rule.id,
         source=app,
         project=project,
+        origin_id=provider.info.adopted_origin_id,
         component=MODELS_COMPONENT,
         port=MODELS_PORT,
         access_port=MODELS_PORT,

@@ -17,6 +17,8 @@ from temporalio.testing import ActivityEnvironment
 from activities.sources import SourceActivities
 from iarnet.apps.default_domains import DefaultDomains
 from iarnet.config.settings import Settings
+from iarnet.data.bindings.connections import build_model_binding
+from iarnet.data.bindings.revisions import apply_bindings
 from iarnet.data.configuration.reader import read_configuration
 from iarnet.data.configuration.writer import ConfigurationWriter
 from iarnet.data.resources.catalog import ResourceCatalog
@@ -37,6 +39,7 @@ from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.records import open_record, sign_record, verify_record
 from iarnet.federation.adoption.standby import StandbyService
+from iarnet.inference.workload_keys import verify_workload_key
 from iarnet.models.app import Promotion
 from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.backup_target import BackupTarget
@@ -56,8 +59,10 @@ from iarnet.models.control import (
 from iarnet.models.credential import CredentialScope
 from iarnet.models.domains import BaseDomain, Certificate, Domain
 from iarnet.models.image import BuildRequest
+from iarnet.models.inference import ModelReplica
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import Peer
+from iarnet.models.resource_binding import AppliedBinding, BindingOptions
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.workflow_io import ImportRequest
 from iarnet.network.base import SealingCredentials
@@ -83,6 +88,7 @@ from tests.support.stores import new_store
 from tests.support.traffic.pebble_server import ChallengeServer
 from workers.adapters.sharing import NodeSharing
 
+MODEL = "org/Tiny"
 SECRET = RecordedSecret(value="correct horse", version="ab" * 12)
 
 
@@ -103,6 +109,7 @@ class Node:
         self.sources = GitSourceStore(directory / name / "sources", allow_file=True)
         self.trusted: set[str] = set()
         self.is_shared = True
+        self.replicas: list[ModelReplica] = []
         context = ControlContext(*shared, calls, self, now, self.sources, ResourceCatalog())
         self.exchange = RecordExchange(context, publishes=True)
         self.exchange.register(member.methods)
@@ -122,6 +129,9 @@ class Node:
 
     def list_peers(self) -> Sequence[Peer]:
         return self.member.mode.list_peers()
+
+    def list_replicas(self) -> Sequence[ModelReplica]:
+        return self.replicas
 
     def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
         return name in self.trusted
@@ -685,6 +695,84 @@ async def test_record_does_not_get_the_adopters_resource(network: Network) -> No
     record = next(each.record for each in admin.table.list_entries() if each.claim.app == "shop")
     with pytest.raises(AlreadyExists, match="already has a resource named main"):
         await admin.adoption.check_record(record)
+
+
+async def store_shop_with_model(node: Node) -> str:
+    """Store `shop` in the project `red`, with a revision that is bound to `MODEL`. Return its key."""
+    binding = build_model_binding(BindingOptions(model=MODEL), "shop", actor="ann", now=now())
+    revision = apply_bindings(build_state().revision, [binding])
+    await node.store.projects.create("red")
+    await node.store.apps.create("shop", build_state().app.git, project="red")
+    await node.store.revisions.save(revision)
+    await node.store.apps.set_revision("shop", 1, 0, revision.commit)
+    await node.store.apps.set_status("shop", "stopped")
+    await node.store.resource_bindings.add(binding)
+    await node.secrets.ensure(binding.env[1].secret or "")
+    return await node.secrets.resolve(binding.env[1]) or ""
+
+
+async def test_key_of_a_bound_model_follows_the_control(network: Network) -> None:
+    admin, origin = network.admin, network.owner
+    admin.trusted.add("owner")
+    admin.replicas = [ModelReplica(model=MODEL, node=name, status="ready") for name in ("owner", "admin")]
+    key, bindings = await store_shop_with_model(origin), origin.store.resource_bindings
+    assert await verify_workload_key(origin.store, origin.secrets, key)
+
+    assert (await hand_over(origin, admin)).notes == ()
+
+    holder = await verify_workload_key(admin.store, admin.secrets, key)
+    assert holder
+    assert (holder.models, holder.projects, holder.actions) == ({MODEL}, {"red": {"model.call"}}, set())
+    assert await admin.store.resource_bindings.list_bindings() == await bindings.list_bindings()
+    await origin.exchange.accept(admin.table.list_entries()[0].record)
+    assert await verify_workload_key(origin.store, origin.secrets, key) is None
+    assert await bindings.list_bindings() == []
+
+
+async def test_model_that_only_the_controller_serves_is_a_loss_but_stays_bound(network: Network) -> None:
+    admin = network.admin
+    admin.trusted.add("owner")
+    admin.replicas = [ModelReplica(model=MODEL, node="owner", status="ready")]
+    key = await store_shop_with_model(network.owner)
+
+    (note,) = (await hand_over(network.owner, admin)).notes
+
+    assert f"{MODEL} has no replica" in note
+    assert admin.adoption.list_unavailable_models(network.owner.table.list_entries()[0].record) == [MODEL]
+    assert await verify_workload_key(admin.store, admin.secrets, key)
+
+
+async def test_untrusted_record_gets_no_model_from_its_adopter_or_from_the_next(network: Network) -> None:
+    admin = network.admin
+    admin.replicas = [ModelReplica(model=MODEL, node="admin", status="ready")]
+    key = await store_shop_with_model(network.owner)
+
+    (note,) = (await hand_over(network.owner, admin)).notes
+
+    assert f"iarnet resources bind -a shop {MODEL}" in note
+    assert await verify_workload_key(admin.store, admin.secrets, key) is None
+    assert await admin.store.resource_bindings.list_bindings() == []
+    signed = find_state(admin)
+    assert signed
+    assert signed.configuration.bindings == ()
+
+
+async def test_record_cannot_choose_the_holder_or_the_secret_of_a_models_key(network: Network) -> None:
+    admin, options, state = network.admin, BindingOptions(model=MODEL), build_state()
+    admin.trusted.add("lost")
+    forged = build_model_binding(BindingOptions(model="private"), "bank", actor="eve", now=CREATED_AT)
+    applied = AppliedBinding(binding=forged.model_copy(update={"resource": options.resource, "model": MODEL}))
+    update = {
+        "revision": state.revision.model_copy(update={"bindings": (applied,)}),
+        "configuration": state.configuration.model_copy(update={"bindings": (options,)}),
+    }
+    await network.lose_controller(state.model_copy(update=update))
+    await wait_until(lambda: any(peer.status == "alive" for peer in admin.list_peers()))
+
+    await admin.adopt()
+
+    expected = build_model_binding(options, "shop", actor="eve", now=CREATED_AT)
+    assert await admin.store.resource_bindings.list_bindings() == [expected]
 
 
 async def test_admin_nodes_hold_each_change_of_a_local_application_unless_it_is_private(network: Network) -> None:
