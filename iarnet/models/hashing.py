@@ -22,6 +22,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "singleton",
         "workload",
         "task_files",
+        "workdir_outputs",
         "allocation",
         "priority",
         "preemptible",

@@ -43,6 +43,7 @@ class InstanceSpec(Value):
     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
     set only for a platform that replaces instances by itself, which must then never run two at the same time.
     With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
+    With `workdir_outputs`, its outputs include the files that it writes below its working directory.
     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
     a task is published, and the provider allocates the host ports that are not set. `allocation` tells a peer
     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
@@ -93,6 +94,7 @@ class InstanceSpec(Value):
     gang: GangNetwork | None = Field(default=None, exclude_if=lambda network: network is None)
     workload: WorkloadType = "container"
     task_files: bool = False
+    workdir_outputs: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
     allocation: str | None = Field(default=None, pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
     vm: VmOptions = VmOptions()
     max_price: float | None = Field(default=None, ge=0)

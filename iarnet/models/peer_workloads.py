@@ -39,7 +39,7 @@ _SPEC_FIELDS = (
     *("name", "app", "component", "kind", "owner", "revision", "replica", "epoch", "image", "entrypoint", "command"),
     *("env", "ports", "volumes", "image_volumes", "resources", "health", "user", "capabilities", "working_dir"),
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
-    *("workload", "vm", "task_files", "allocation", "device_needs"),
+    *("workload", "vm", "task_files", "workdir_outputs", "allocation", "device_needs"),
     "devices",  # never used: the owner replaces them with its own grants
     *("memory_burst", "memory_headroom_bytes"),  # the owner grants the headroom too
     "mounts",  # the provider finds only the borrower's own volumes

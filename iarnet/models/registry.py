@@ -67,6 +67,7 @@ class ImageDescription:
         is_pulled: An engine has it from the repository that its name refers to, so others can pull it too.
         user: Its `USER`, or "" for root.
         home: Its variable `HOME`, or "".
+        working_dir: Its `WORKDIR`, or "".
     """
 
     id: str
@@ -77,6 +78,7 @@ class ImageDescription:
     is_pulled: bool = False
     user: str = ""
     home: str = ""
+    working_dir: str = ""
 
 
 def get_server_address(registry: str) -> str:

@@ -632,8 +632,7 @@ class TaskFiles(Protocol):
         """Stream the output directory of an exited instance as a tar archive with relative names.
 
         Its content is untrusted. Symbolic links are never followed. Unchanged files give the same archive again.
-        For an instance with `spec.image_app`, a provider with `WrittenFiles` adds what it has written below its
-        working directory.
+        With `spec.workdir_outputs`, it includes what the instance has written below its working directory.
 
         Args:
             name: The instance.

@@ -82,6 +82,11 @@ def is_ignored(path: str, include: Collection[str] = ()) -> bool:
     return bool(_NEVER.search(path)) and not any(is_within(path, each) or is_within(each, path) for each in include)
 
 
+def is_ignored_below(path: str, root: str) -> bool:
+    """Return `is_ignored` for a path below `root`, even if that lies in one of the system's directories."""
+    return is_ignored(path if root == "/" else "/root" + path.removeprefix(root))
+
+
 def is_data(path: str, include: Collection[str] = ()) -> bool:
     """Return whether a written file is a reason to save its directory."""
     # Entrypoints rewrite files such as /etc/passwd, whereas a program's state has a directory of its own.

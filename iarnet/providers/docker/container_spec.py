@@ -78,7 +78,7 @@ def instance_labels(spec: InstanceSpec) -> dict[str, str]:
         DEVICES_LABEL: _GRANTS.dump_json(spec.devices).decode() if spec.devices else "",
         **({FILES_LABEL: "\n".join(normalize_path(file.path) for file in spec.files)} if spec.files else {}),
         # Only a task that was built from a source has both.
-        **({WORKDIR_OUTPUTS_LABEL: "true"} if spec.task_files and spec.image_app else {}),
+        **({WORKDIR_OUTPUTS_LABEL: "true"} if spec.workdir_outputs else {}),
         **({BANDWIDTH_LABEL: str(spec.container.bandwidth_bps)} if spec.container.bandwidth_bps else {}),
     }
 

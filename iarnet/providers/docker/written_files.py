@@ -24,6 +24,7 @@ from iarnet.providers.written_paths import (
     is_covered,
     is_data,
     is_ignored,
+    is_ignored_below,
     list_ancestors,
     select_directories,
     summarize_files,
@@ -76,9 +77,7 @@ def scan_directory(
     def is_wanted(path: str) -> bool:
         if not is_within(path, root):
             return is_within(root, path)
-        # The rules for the directories of the system do not apply to a `root` that lies in one.
-        is_cache = is_ignored(path if root == "/" else "/root" + path.removeprefix(root))
-        return not (is_cache or any(is_within(path, each) for each in excluded))
+        return not (is_ignored_below(path, root) or any(is_within(path, each) for each in excluded))
 
     sizes = _read_layer(container, is_wanted) if is_local else None
     if sizes is None:

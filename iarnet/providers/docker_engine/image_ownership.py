@@ -46,6 +46,7 @@ def describe_engine_image(reference: str, image: Mapping[str, Any] | None) -> Im
         is_pulled=parse_image_reference(reference).name in origins,
         user=config.get("User") or "",
         home=read_image_home(config),
+        working_dir=config.get("WorkingDir") or "",
     )
 
 

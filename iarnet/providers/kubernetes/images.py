@@ -51,6 +51,7 @@ class PodImage:
         credential_project: The project whose credential that is.
         user: The image's `USER`, or None if neither an engine nor a registry told it.
         home: The image's variable `HOME`, or "".
+        working_dir: The image's `WORKDIR`, or "".
     """
 
     reference: str
@@ -60,6 +61,7 @@ class PodImage:
     credential_project: str = DEFAULT_PROJECT
     user: str | None = None
     home: str = ""
+    working_dir: str = ""
 
 
 @dataclass(frozen=True)
@@ -136,6 +138,7 @@ class ClusterImages:
             holder,
             user=location.description.user if location.description else None,
             home=location.description.home if location.description else "",
+            working_dir=location.description.working_dir if location.description else "",
         )
 
     async def list_volume_paths(self, image: str, architecture: str) -> list[str] | None:

@@ -68,7 +68,7 @@ async def create_workload(
     add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
     add_shared_mounts(template, spec, names)
     if spec.task_files:
-        add_file_containers(template, cluster.options.task_files_image)
+        add_file_containers(template, spec, cluster.options.task_files_image, image.working_dir)
     adapt_pod(template["spec"], cluster.options, policy.limits, spec)
     manifest = build_controller(spec, template, (mount.key for mount in mounts), names)
     for mount in mounts:

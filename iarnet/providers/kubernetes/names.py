@@ -48,6 +48,8 @@ COPY_CONTAINER_NAME = "copy-files"
 """The init container that gives empty volumes the image's files."""
 INPUT_CONTAINER_NAME = "stage-inputs"
 """The init container that receives a task's input files."""
+INDEX_CONTAINER_NAME = "index-files"
+"""The init container that records the files in a task's working directory."""
 OUTPUT_CONTAINER_NAME = "export-outputs"
 """The container from which a task's output files are read."""
 

@@ -2,7 +2,7 @@
 
 import json
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderRefused
@@ -77,7 +77,9 @@ def build_pod_template(
     pull_secrets = [*options.pull_secrets, *([data.source] if data.has_pull_credentials else [])]
     pod = {
         "containers": [_omit_empty(container)],
-        "initContainers": [_build_copy_container(spec, container, mounts, claims)] if mounts and copy_files else [],
+        "initContainers": [_build_seeding_container(spec, container, mounts, claims)]
+        if mounts and copy_files
+        else [],
         "volumes": [
             *(
                 {"name": name, "persistentVolumeClaim": {"claimName": names.claim(spec.app, key)}}
@@ -137,6 +139,16 @@ def add_shared_mounts(template: Object, spec: InstanceSpec, names: KubernetesNam
             preferred.append({"weight": 100, "podAffinityTerm": term})
 
 
+def build_copy_container(main: Object, arguments: Sequence[str], volumes: Iterable[str]) -> Object:
+    """Return the init container that runs `COPY_SCRIPT` in the image of `main`. It mounts `volumes` in `/.iarnet`."""
+    return {key: main[key] for key in ("image", "resources", "securityContext")} | {
+        "name": COPY_CONTAINER_NAME,
+        "command": [word.replace("$", "$$") for word in ("sh", "-c", COPY_SCRIPT, "sh", *arguments)],
+        "volumeMounts": [{"name": name, "mountPath": f"/.iarnet/{name}"} for name in volumes],
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+    }
+
+
 def check_supported(spec: InstanceSpec) -> None:
     """Raise `ProviderRefused` if the spec has a value that a pod cannot honor."""
     if refusal := find_pod_refusal(spec):
@@ -158,20 +170,14 @@ def get_probe_port(check: HealthCheck, ports: Sequence[PortBinding]) -> int | No
     return check.port or next((binding.port for binding in ports if binding.protocol == "tcp"), None)
 
 
-def _build_copy_container(
+def _build_seeding_container(
     spec: InstanceSpec, main: Object, mounts: Sequence[VolumeMount], claims: dict[str, str]
 ) -> Object:
     seeded = {build_volume_key(spec.component, volume) for volume in spec.volumes if volume.seed}
     # Components that share a volume deliver different images to it.
     manifest = f"manifest-{spec.image_volumes.owner or spec.component}"
     triples = ((m.path, f"/.iarnet/{claims[m.key]}", manifest if m.key in seeded else "") for m in mounts)
-    command = ("sh", "-c", COPY_SCRIPT, "sh", *(word for triple in triples for word in triple))
-    return {key: main[key] for key in ("image", "resources", "securityContext")} | {
-        "name": COPY_CONTAINER_NAME,
-        "command": [word.replace("$", "$$") for word in command],
-        "volumeMounts": [{"name": name, "mountPath": f"/.iarnet/{name}"} for name in claims.values()],
-        "terminationMessagePolicy": "FallbackToLogsOnError",
-    }
+    return build_copy_container(main, [word for triple in triples for word in triple], claims.values())
 
 
 def _list_memory_directories(spec: InstanceSpec) -> dict[str, str | None]:

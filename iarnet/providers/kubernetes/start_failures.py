@@ -23,6 +23,7 @@ from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.logs import get_container_status
 from iarnet.providers.kubernetes.names import COPY_CONTAINER_NAME, INPUT_CONTAINER_NAME
 from iarnet.providers.kubernetes.pod_security import format_user_hint
+from iarnet.providers.kubernetes.task_workdir import get_kept_directory
 from iarnet.providers.kubernetes.volume_seeding import COPY_UNSUPPORTED_STATUS
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
@@ -207,17 +208,20 @@ async def _watch_causes(view: WorkloadView, workload: Workload) -> _Diagnosis:
 
 
 def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
-    copying: Object = next(iter(pod["status"].get("initContainerStatuses") or ()), {})
+    copying = get_container_status(pod, COPY_CONTAINER_NAME)
     for status in (copying, workload.container):
         if "container has runAsNonRoot" in (detail := _read_detail(status)).get("message", ""):
             hint = format_user_hint(workload.identity.app, workload.identity.component)
             return _Problem(_build_error(ProviderRefused, workload, f"may not start: {format_reason(detail)}", hint))
-    is_copying = copying.get("name") == COPY_CONTAINER_NAME and _read_detail(copying).get("exitCode") != 0
+    is_copying = bool(copying) and _read_detail(copying).get("exitCode") != 0
     detail = _read_detail(copying if is_copying else workload.container)
     if is_copying and (detail.get("exitCode") or detail.get("reason") == "RunContainerError"):
         has_run = detail["reason"] not in _CONTAINER_REASONS and detail["exitCode"] != COPY_UNSUPPORTED_STATUS
         problem = f"could not copy its image's files into its volumes: {format_reason(detail)}"
         hint = "Check that the volumes have free space, and that the component's user may read the files."
+        if directory := get_kept_directory(pod):
+            problem = f"could not copy {directory} into the volume that keeps its outputs: {format_reason(detail)}"
+            hint = "Use an image with `sh` and `cp` whose user can read that directory, or a Docker provider."
         return _Problem(_build_error(InstanceFailed if has_run else ShellMissing, workload, problem, hint))
     staging = _read_detail(get_container_status(pod, INPUT_CONTAINER_NAME))
     is_unusable = staging.get("reason") in (*_PULL_REASONS, *_CONTAINER_REASONS)

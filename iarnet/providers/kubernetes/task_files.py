@@ -10,17 +10,20 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing, closing, suppress
 from typing import IO
 
-from iarnet.errors import IarnetError, InstanceFailed, NotFound
-from iarnet.models.instance import ExecResult
+from iarnet.errors import IarnetError, InstanceFailed, NotFound, PayloadTooLarge
+from iarnet.models.instance import ExecResult, InstanceSpec
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.file_transfer import SILENCE_TIMEOUT_S
+from iarnet.providers.kubernetes import task_workdir as workdir
 from iarnet.providers.kubernetes.cluster import is_terminating
 from iarnet.providers.kubernetes.controllers import Workload, is_finished
 from iarnet.providers.kubernetes.exec import open_exec_session
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.logs import get_container_status
-from iarnet.providers.kubernetes.names import INPUT_CONTAINER_NAME, OUTPUT_CONTAINER_NAME
+from iarnet.providers.kubernetes.names import INDEX_CONTAINER_NAME, INPUT_CONTAINER_NAME, OUTPUT_CONTAINER_NAME
+from iarnet.providers.kubernetes.pod_template import build_copy_container
+from iarnet.providers.kubernetes.volume_seeding import VOLUME_DIRECTORY
 from iarnet.providers.kubernetes.workloads import WorkloadView
 from iarnet.runtime import fault_injection
 
@@ -50,14 +53,29 @@ _RESOURCES = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "5
 _NOBODY = 65534
 _CHUNK_BYTES = 1 << 20
 _MAX_ERROR_BYTES = 500
+_MAX_LISTING_BYTES = 64 << 20
+_ADDED_AT_ONCE = 500
 _STATUS_TIMEOUT_S = 60.0
 
 
-def add_file_containers(template: Object, image: str) -> None:
-    """Give a pod template, whose first container runs the task, both directories and their containers, in place."""
+def add_file_containers(template: Object, spec: InstanceSpec, image: str, image_directory: str) -> None:
+    """Give a pod template, whose first container runs the task, both directories and their containers, in place.
+
+    Args:
+        template: The template.
+        spec: The task's instance.
+        image: That of the added containers.
+        image_directory: The `WORKDIR` of the task's image.
+
+    Raises:
+        ProviderRefused: The files that the task writes to its working directory are outputs, and cannot be kept.
+    """
     pod = template["spec"]
     main = pod["containers"][0]
-    inputs, outputs = {"name": "inputs", "mountPath": _INPUTS}, {"name": "outputs", "mountPath": _OUTPUTS}
+    inputs, outputs = (
+        {"name": "inputs", "mountPath": _INPUTS},
+        {"name": workdir.OUTPUT_DIRECTORY, "mountPath": _OUTPUTS},
+    )
     pod.setdefault("volumes", []).extend({"name": each["name"], "emptyDir": {}} for each in (inputs, outputs))
     main.setdefault("volumeMounts", []).extend((inputs, outputs))
     variables = {INPUT_DIR_VARIABLE: _INPUTS, OUTPUT_DIR_VARIABLE: _OUTPUTS}
@@ -67,12 +85,23 @@ def add_file_containers(template: Object, image: str) -> None:
         root = {"runAsUser": 0, "capabilities": {"drop": ["ALL"], "add": ["DAC_OVERRIDE", "KILL"]}}
         security = security | ({"runAsUser": _NOBODY} if security.get("runAsNonRoot") else root)
 
-    def build(name: str, command: Sequence[str], mount: Object) -> Object:
+    def build(name: str, command: Sequence[str], *mounts: Object) -> Object:
         common = {"image": image, "resources": _RESOURCES, "securityContext": security}
-        return common | {"name": name, "command": list(command), "volumeMounts": [mount]}
+        return common | {"name": name, "command": list(command), "volumeMounts": list(mounts)}
 
     pod.setdefault("initContainers", []).append(build(INPUT_CONTAINER_NAME, _AWAIT_INPUTS, inputs))
-    pod["containers"].append(build(OUTPUT_CONTAINER_NAME, _KEEP_ALIVE, outputs | {"readOnly": True}))
+    shared = []
+    mounted = [each["mountPath"] for each in main["volumeMounts"]]
+    if directory := workdir.find_kept_directory(spec, image_directory, mounted):
+        outputs["subPath"] = workdir.OUTPUT_DIRECTORY
+        main["volumeMounts"].append(outputs | {"mountPath": directory, "subPath": VOLUME_DIRECTORY})
+        shared.append({"name": outputs["name"], "mountPath": workdir.VOLUME_PATH})
+        # After the inputs, so that the task can be stopped while its image is pulled.
+        pod["initContainers"] += (
+            build_copy_container(main, (directory, workdir.VOLUME_PATH, ""), [outputs["name"]]),
+            build(INDEX_CONTAINER_NAME, workdir.INDEX_COMMAND, *shared),
+        )
+    pod["containers"].append(build(OUTPUT_CONTAINER_NAME, _KEEP_ALIVE, outputs | {"readOnly": True}, *shared))
 
 
 def has_input_container_started(workload: Workload) -> bool:
@@ -111,9 +140,11 @@ async def copy_inputs(view: WorkloadView, name: str, inputs: IO[bytes]) -> None:
 
 async def stream_outputs(view: WorkloadView, name: str, offset: int) -> AsyncGenerator[bytes, None]:
     """Stream the output directory as `TaskFiles.export_outputs` does. Raises `NotFound` if its pod has ended."""
+    if workdir.get_kept_directory(pod := await _require_running_pod(view, name)):
+        await _add_written_files(view, pod, name)
     whole = ("tar", "-c", "-f", "-", "-C", _OUTPUTS, ".")
     command = ("sh", "-c", _RESUME_SCRIPT, _OUTPUTS, str(offset)) if offset else whole
-    async with aclosing(_read_outputs(view, name, command)) as chunks:
+    async with aclosing(_read_outputs(view, pod, name, command)) as chunks:
         if offset:
             start = b""
             while len(start) < _DIGEST_LINE_BYTES and (chunk := await anext(chunks, b"")):
@@ -138,7 +169,7 @@ async def signal_program(view: WorkloadView, workload: Workload, signal: str) ->
     return False
 
 
-async def _read_outputs(view: WorkloadView, name: str, command: Sequence[str]) -> AsyncGenerator[bytes, None]:
+async def _require_running_pod(view: WorkloadView, name: str) -> Object:
     def is_settled() -> bool:
         found = view.get(name)
         return not (found and found.pod and not is_finished(found.pod)) or (
@@ -156,9 +187,39 @@ async def _read_outputs(view: WorkloadView, name: str, command: Sequence[str]) -
             where=name,
             hint="If the task was evicted for its disk limit, request more disk space. Otherwise submit it again.",
         )
-    errors = b""
-    session = await open_exec_session(view.cluster.client, pod, command, container=OUTPUT_CONTAINER_NAME)
+    return pod
+
+
+async def _add_written_files(view: WorkloadView, pod: Object, name: str) -> None:
+    """Add the files that the task has written below its working directory to its output directory. Idempotent."""
+
+    async def read(command: Sequence[str], stdin: bytes = b"") -> bytes:
+        output = bytearray()
+        async with aclosing(_read_outputs(view, pod, name, command, stdin)) as chunks:
+            async for chunk in chunks:
+                output += chunk
+                if len(output) > _MAX_LISTING_BYTES:
+                    hint = "Write scratch data to /tmp."
+                    raise PayloadTooLarge("The working directory has too many files.", where=name, hint=hint)
+        return bytes(output)
+
+    listings = await read(workdir.READ_INDEX_COMMAND), await read(workdir.LIST_COMMAND)
+    paths = await asyncio.to_thread(workdir.select_written_paths, pod, *listings)
+    for start in range(0, len(paths), _ADDED_AT_ONCE):
+        names = "".join(f"{path}\0" for path in paths[start : start + _ADDED_AT_ONCE])
+        await read(workdir.ADD_COMMAND, names.encode(errors="surrogateescape"))
+
+
+async def _read_outputs(
+    view: WorkloadView, pod: Object, name: str, command: Sequence[str], stdin: bytes = b""
+) -> AsyncGenerator[bytes, None]:
+    errors, client = b"", view.cluster.client
+    session = await open_exec_session(client, pod, command, stdin=bool(stdin), container=OUTPUT_CONTAINER_NAME)
     with closing(session):
+        if stdin:
+            with suppress(ConnectionError):  # the command's result tells why it has stopped reading
+                await session.write(stdin)
+                await session.close_stdin()
         while (chunk := await session.read()).data:
             if chunk.stream == "stdout":
                 yield chunk.data

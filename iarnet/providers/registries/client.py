@@ -355,6 +355,7 @@ async def _describe_image(session: _Session, reference: ImageReference, architec
         digest,
         user=user,
         home=read_image_home(config),
+        working_dir=str(config.get("WorkingDir") or ""),
     )
 
 

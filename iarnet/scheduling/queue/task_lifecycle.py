@@ -278,6 +278,7 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         working_dir=spec.working_dir,
         network_size=network_size,
         task_files=spec.uses_files,
+        workdir_outputs=spec.outputs and task.build is not None,
         allocation=build_allocation_name(spec.allocation) if spec.allocation else None,
         aliases=(gang.host,) if gang else (),
         gang=gang,

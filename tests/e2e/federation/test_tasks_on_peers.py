@@ -18,9 +18,12 @@ from tests.support.node.harness import until
 from tests.support.node.tasks import (
     IMAGE,
     MIB,
+    WRITE_FILES,
+    WRITTEN_FILES,
     block_task_files,
     describe_script,
     get_task,
+    read_downloads,
     read_output,
     submit,
     upload,
@@ -94,10 +97,12 @@ def nodes(network: Nodes) -> Iterator[Nodes]:
 def test_directory_is_built_here_and_runs_on_a_peer(nodes: Nodes, tmp_path: Path) -> None:
     (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\n")
     (tmp_path / "data.txt").write_text("from the directory\n")
-    words = ("run", "-m", f"{_TASK_MIB}Mi", "--provider", "node3", str(tmp_path), "cat", "data.txt")
+    options = ("-m", f"{_TASK_MIB}Mi", "--provider", "node3", "--output", f"{tmp_path}/results")
+    words = ("run", *options, str(tmp_path), "sh", "-c", f"cat data.txt; {WRITE_FILES}")
     first, second = nodes.node1.ok(*words), nodes.node1.ok(*words)
     assert (first.out, second.out) == ("from the directory\n",) * 2
     assert ("Using the Dockerfile" in first.err, "Using the Dockerfile" in second.err) == (True, False)
+    assert read_downloads(tmp_path / "results") == WRITTEN_FILES
 
 
 def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, tmp_path: Path) -> None:

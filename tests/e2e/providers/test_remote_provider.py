@@ -16,7 +16,14 @@ from tests.support.node.command_line import CommandResult
 from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import PROGRAMS, NodeProcess, until
 from tests.support.node.repository import repository
-from tests.support.node.tasks import describe_script, submit, wait_for_output
+from tests.support.node.tasks import (
+    WRITE_FILES,
+    WRITTEN_FILES,
+    describe_script,
+    read_downloads,
+    submit,
+    wait_for_output,
+)
 from tests.support.node.threaded_relay import ThreadedRelay, run_relay
 from tests.support.providers.docker_engine import sweeping_client
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
@@ -158,6 +165,9 @@ def test_a_node_without_an_engine_builds_on_a_provider(
     assert engineless.ok("exec", "-a", "built", "web", "cat", "/built").out.strip() == "afar"
     engineless.ok("apps", "rm", "built", "--yes")
     assert list_engine_objects(docker_url, "built") == []
+    code, output = repository(repositories / "exp", Dockerfile="FROM busybox:stable\n"), repositories / "results"
+    engineless.ok("run", "--output", str(output), code.url, "sh", "-c", WRITE_FILES)
+    assert read_downloads(output) == WRITTEN_FILES
     engineless.ok("providers", "rm", "builder", "--yes")
 
 

@@ -12,7 +12,18 @@ from iarnet.models.workload import name_task_image_app
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.kubernetes_node import run_cluster_node
 from tests.support.node.repository import repository
-from tests.support.node.tasks import IMAGE, MIB, get_task, read_output, submit, wait_for_end
+from tests.support.node.tasks import (
+    IMAGE,
+    MIB,
+    WRITE_FILES,
+    WRITTEN_FILES,
+    block_task_files,
+    get_task,
+    read_downloads,
+    read_output,
+    submit,
+    wait_for_end,
+)
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -68,20 +79,10 @@ def test_written_files_are_outputs_and_only_those_stay_out_of_uploads(
     (tmp_path / "notes").write_text(node.name)
     (output := tmp_path / "src").mkdir()
     (output / "code.py").touch()
-    script = """
-    ls -A src; mkdir runs __pycache__; echo model > runs/model.txt; ln runs/model.txt runs/link; echo b > notes
-    touch __pycache__/a.pyc /tmp/scratch; echo lost > both; echo kept > $IARNET_OUTPUT_DIR/both
-    """
+    script = f"ls -A src; {WRITE_FILES}"
     for _ in range(2):
         assert node.ok("run", "--output", str(output), str(tmp_path), "sh", "-c", script).out == "code.py\n"
-    found = {str(each.relative_to(output)): each.read_text() for each in output.rglob("[!.]*") if each.is_file()}
-    assert found == {
-        "code.py": "",
-        "both": "kept\n",
-        "notes": "b\n",
-        "runs/model.txt": "model\n",
-        "runs/link": "model\n",
-    }
+    assert read_downloads(output) == {"code.py": "", **WRITTEN_FILES}
 
 
 @pytest.mark.slow
@@ -204,9 +205,30 @@ def test_task_file_claim_and_removed_image(node: NodeProcess, tmp_path: Path) ->
 
 
 @pytest.mark.slow
-def test_cluster_pulls_the_image_from_the_registry(kube: KubernetesCluster, docker_url: str, tmp_path: Path) -> None:
-    code = repository(tmp_path / "exp", Dockerfile=f"FROM {IMAGE}\n", word="from the directory\n")
+def test_cluster_pulls_the_image_and_keeps_written_files(
+    kube: KubernetesCluster, docker_url: str, tmp_path: Path
+) -> None:
+    code = repository(tmp_path / "exp", Dockerfile=f"FROM {IMAGE}\n", word="from the directory\n", notes="a\n")
     (tmp_path / "node").mkdir()
     with run_cluster_node(tmp_path / "node", kube, IARNET_DOCKER__HOST=docker_url) as node:
-        ran = node.ok("run", "--cpu", "0.1", "--provider", "local-kubernetes", str(code.path), "cat", "word")
-        assert ran.out == "from the directory\n"
+        run, source = ("run", "--cpu", "0.1", "--provider", "local-kubernetes"), str(code.path)
+        assert node.ok(*run, source, "cat", "word").out == "from the directory\n"
+
+        special = "mkdir empty; ln -s /etc/passwd symlink; touch 'two\nlines'"
+        ran = node.ok(*run, "--output", f"{tmp_path}/first", source, "sh", "-c", f"{WRITE_FILES}; {special}")
+        assert (read_downloads(tmp_path / "first"), (tmp_path / "first/empty").is_dir()) == (WRITTEN_FILES, True)
+        assert all(name in ran.err for name in ("symlink", "two?lines")), ran.err
+
+        # The program is not root and is killed, and its outputs are collected later.
+        code.write("Dockerfile", f"FROM {IMAGE}\nUSER 1000\n")
+        with block_task_files(node):
+            killed = node.cli(*run, "--keep-outputs", source, "sh", "-c", f"{WRITE_FILES}; kill -KILL $$")
+        assert killed.code == 137, killed.err
+        node.ok("tasks", "download", get_newest(node)["id"], "--output", f"{tmp_path}/second")
+        assert read_downloads(tmp_path / "second") == WRITTEN_FILES
+
+        refused = node.cli(*run, "--keep-outputs", "--workdir", "/", source, "true")
+        assert (refused.code, "ProviderRefused" in refused.err) == (125, True), refused.err
+        code.write("Dockerfile", f'FROM {IMAGE}\nRUN ["rm", "/bin/sh"]\n')
+        refused = node.cli(*run, "--keep-outputs", source, "true")
+        assert (refused.code, "could not copy /code" in " ".join(refused.err.split())) == (125, True), refused.err

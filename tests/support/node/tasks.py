@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 import httpx
@@ -10,6 +11,13 @@ from tests.support.node.harness import HTTP, NodeProcess, until
 
 IMAGE = "busybox:stable"
 MIB = 1024**2
+
+WRITE_FILES = (
+    "mkdir runs __pycache__; echo model > runs/model.txt; ln runs/model.txt runs/link; echo b > notes; "
+    "touch __pycache__/a.pyc /tmp/scratch; echo lost > both; echo kept > $IARNET_OUTPUT_DIR/both"
+)
+"""A script that writes to its working directory. With a source, its outputs are `WRITTEN_FILES`."""
+WRITTEN_FILES = {"both": "kept\n", "notes": "b\n", "runs/model.txt": "model\n", "runs/link": "model\n"}
 
 
 def describe_script(script: str, **fields: Any) -> dict[str, Any]:
@@ -46,6 +54,11 @@ def read_output(node: NodeProcess, task_id: str) -> list[str]:
 
 def wait_for_output(node: NodeProcess, task_id: str, text: str, within_s: float = 180.0) -> None:
     until(lambda: text in read_output(node, task_id), f"task {task_id} prints {text!r}", within_s)
+
+
+def read_downloads(directory: Path) -> dict[str, str]:
+    """Return the text of each file in a directory, except for hidden ones, by its relative path."""
+    return {str(each.relative_to(directory)): each.read_text() for each in directory.rglob("[!.]*") if each.is_file()}
 
 
 def upload(node: NodeProcess, body: bytes, query: str = "") -> httpx.Response:

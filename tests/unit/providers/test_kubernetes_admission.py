@@ -59,7 +59,7 @@ def build_pod(spec: InstanceSpec | None, limits: NamespaceLimits, options: Kuber
             spec, PodData("data"), image=PodImage("web"), mounts=mounts, names=NAMES, options=options
         )
         if spec.task_files:
-            add_file_containers(template, "busybox")
+            add_file_containers(template, spec, "busybox", "/app")
     adapt_pod(template["spec"], options, limits, spec)
     return template["spec"]
 
