@@ -18,12 +18,12 @@ from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.providers.base import LingeringTasks, Provider, Providers
-from iarnet.scheduling.queue.output_lifecycle import discard_outputs
 from iarnet.store.base import Store
 from iarnet.tasks.own_volume import list_kept_volumes
 
 # Tasks often follow each other, and a network or namespace takes a while to create again.
 _IDLE_DELAY_S = 5.0
+_COLLECTION_RETRY_S = 60.0
 
 log = structlog.get_logger()
 
@@ -32,17 +32,18 @@ class TaskJanitor:
     """Cleans up after tasks. Reconciliation repeats a cleanup that a crash or an outage has prevented.
 
     Attributes:
-        save_outputs: Collects the outputs of a given-up attempt whose instance has to be removed.
+        save_outputs: Collects the outputs of a given-up attempt whose instance holds capacity, and returns the task.
     """
 
     def __init__(self, store: Store, providers: Providers, owner: str) -> None:
-        self.save_outputs: Callable[[Task, TaskAttempt, Provider], Awaitable[None]] | None = None
+        self.save_outputs: Callable[[Task, TaskAttempt, Provider], Awaitable[Task]] | None = None
         self._store = store
         self._providers = providers
         self._owner = owner
         self._release_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._scheduled: dict[str, asyncio.Task[None]] = {}
         self._used_at: dict[str, float] = {}
+        self._collection_due_at: dict[str, float] = {}
         self._running: set[asyncio.Task[None]] = set()
 
     async def wait_for_release(self, provider_id: str) -> None:
@@ -68,11 +69,10 @@ class TaskJanitor:
         Raises:
             ProviderError: The instance may still run.
         """
-        if isinstance(provider, LingeringTasks) and (task.state == "succeeded" or not task.is_finished):
-            # There, a stopped instance keeps its devices and its volume from other work.
-            if self.save_outputs and attempt.holds_outputs:
-                await self.save_outputs(task, attempt, provider)
-            task = await self._store.tasks.update(task.id, lambda current: discard_outputs(current, attempt.number))
+        # On such a provider, a stopped instance keeps its devices and its volume from other work.
+        is_urgent = isinstance(provider, LingeringTasks) and (task.state == "succeeded" or not task.is_finished)
+        if is_urgent and attempt.holds_outputs:
+            task = await self._try_collection(task, attempt, provider)
         await self.stop_instance(task, attempt, provider)
 
     async def stop_instance(self, task: Task, attempt: TaskAttempt, provider: Provider) -> None:
@@ -125,6 +125,17 @@ class TaskJanitor:
         for cleanup in self._running:
             cleanup.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)
+
+    async def _try_collection(self, task: Task, attempt: TaskAttempt, provider: Provider) -> Task:
+        """Collect the outputs of a given-up attempt, at most once a minute, and come back until that has worked."""
+        now = time.monotonic()
+        self._collection_due_at = {name: due for name, due in self._collection_due_at.items() if due > now}
+        if self.save_outputs and attempt.instance not in self._collection_due_at:
+            task = await self.save_outputs(task, attempt, provider)
+            self._collection_due_at[attempt.instance] = time.monotonic() + _COLLECTION_RETRY_S
+        if (current := task.find_attempt(attempt.number)) and current.holds_outputs:
+            self._schedule(provider.info.id)
+        return task
 
     def _schedule(self, provider_id: str) -> None:
         if provider_id not in self._scheduled:

@@ -93,10 +93,10 @@ class OutputCollector:
                 if (current := task.find_attempt(attempt.number)) and not current.is_retained:
                     await self._release_instance(task, current)
 
-    async def collect_given_up(self, task: Task, attempt: TaskAttempt, provider: Provider) -> None:
+    async def collect_given_up(self, task: Task, attempt: TaskAttempt, provider: Provider) -> Task:
         """Collect the outputs of a given-up attempt, whether or not its task has finished. Raises as `collect`."""
         request = partial(output_lifecycle.set_collecting, number=attempt.number, is_collecting=True)
-        await self.collect(await self.store.tasks.update(task.id, request), attempt, provider)
+        return await self.collect(await self.store.tasks.update(task.id, request), attempt, provider)
 
     async def record_failure(self, task: Task, attempt: TaskAttempt, error: IarnetError) -> Task:
         """Record that the outputs of an attempt could not be collected, and return the task."""

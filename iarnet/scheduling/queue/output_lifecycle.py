@@ -46,16 +46,6 @@ def hold_outputs(task: Task) -> Task:
     return task.update_attempt(outputs=outputs, is_retained=True, was_given_up=True)
 
 
-def discard_outputs(task: Task, number: int) -> Task:
-    """Return the task without the instance of an attempt, and with an error if that still has its outputs."""
-    if not ((attempt := task.find_attempt(number)) and attempt.outputs and attempt.holds_outputs):
-        return task
-    message = f"The outputs of attempt {number} could not be collected, and were deleted to free its devices."
-    hint = "Write files that a retry needs to $IARNET_CHECKPOINT_DIR."
-    error = TaskError(code=OUTPUTS_UNAVAILABLE_CODE, message=message, where=attempt.provider_id, hint=hint)
-    return task.update_attempt(number, outputs=TaskOutputs(error=error), is_retained=False)
-
-
 def report_progress(task: Task, attempt: TaskAttempt, size_bytes: int) -> Task:
     """Return the task with the progress of an attempt's collection as its message, if that is still due."""
     message = f"{COLLECTING_MESSAGE}: {format_size(size_bytes)}B received."
@@ -93,6 +83,8 @@ def describe_failed_collection(
         option = f" --attempt {attempt.number}" if task.spec.retries and attempt.finished_at else ""
         message += f" They stay on {attempt.provider_id} until the task is removed."
         hint = f"{hint} Run `iarnet tasks download {task.id}{option}` to collect them again.".lstrip()
+        if attempt.was_given_up:
+            hint += f" To discard them and free what their instance holds, run `iarnet tasks rm {task.id}`."
     error = TaskError(code=OUTPUTS_UNAVAILABLE_CODE, message=message, where=cause.where, hint=hint)
     return TaskOutputs(error=error, is_retained=is_retained)
 

@@ -111,6 +111,32 @@ async def test_returned_pod_is_collected_before_it_is_removed(
     assert await collect(queue, id, 1) == ["result"]
 
 
+@pytest.mark.parametrize("ending", ["collected", "removed"])
+@pytest.mark.parametrize("has_succeeded", [False, True])
+async def test_returned_pod_stays_while_its_outputs_cannot_be_collected(
+    queue: QueueHarness, monkeypatch: pytest.MonkeyPatch, has_succeeded: bool, ending: str
+) -> None:
+    id = await lose_attempt(queue, 1)
+    if has_succeeded:
+        await run_retry(queue, id, 0, "newer")
+    monkeypatch.setattr("iarnet.tasks.janitor.LingeringTasks", object)
+    monkeypatch.setattr("iarnet.tasks.janitor._COLLECTION_RETRY_S", 0)
+    with monkeypatch.context() as patch:
+        patch.setattr("iarnet.providers.file_transfer.measure_room", lambda storage: 0)
+        assert [await clean_up(queue), await clean_up(queue)] == [["exited"]] * 2
+    outputs = (await queue.store.tasks.get(id)).attempts[0].outputs
+    assert outputs
+    assert outputs.error
+    assert ("has room for 0" in outputs.error.message, f"tasks rm {id}" in outputs.error.hint) == (True, True)
+    if ending == "removed":
+        await queue.service.stop(id)
+        await queue.service.remove(id)
+    assert await clean_up(queue) == []
+    if ending == "collected":
+        await queue.service.stop(id)
+        assert await collect(queue, id, 1) == ["result"]
+
+
 async def test_preempted_attempt_frees_its_capacity_before_its_outputs_are_collected(
     queue: QueueHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
