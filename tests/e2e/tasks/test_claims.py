@@ -64,9 +64,13 @@ def nodes(network: Nodes) -> Iterator[Nodes]:
         until(lambda node=node: _count_gpu_providers(node) == 3, f"{node.name} sees all GPUs", 90)
     yield network
     alive = [node for node in network if not node.is_dead]
-    for node in alive:
-        for claim in list_claims(node):
-            node.api("POST", f"{_CLAIMS}/{claim['id']}/stop")
+    left = [(node, claim) for node in alive for claim in list_claims(node)]
+    for node, claim in left:
+        node.api("POST", f"{_CLAIMS}/{claim['id']}/stop")
+    for node, claim in left:
+        # A helper copies the home directory after the claim's container is gone, and before its workflow ends.
+        if claim["spec"]["container"]["checkpoint_target"]:
+            node.temporal("workflow", "result", "--workflow-id", f"gpu-claim.{claim['id']}", timeout_s=120)
     for node in alive:
         until(lambda node=node: _is_clean(node), f"{node.name} holds nothing", 120)
 
@@ -91,6 +95,8 @@ def test_claim_behind_nat_is_recreated_and_moves_and_keeps_its_address(nodes: No
     wait_for_answer(submitter, url, second["container_id"])
 
     assert get_claim(submitter, id)["own_volume"]["checkpoints"], "the home was copied between the two containers"
+    # The log is read independently of the port, and what has not arrived is lost with the host.
+    until(lambda: submitter.ok("claims", "logs", id).out.count("serving") == 2, "both containers are in the log", 60)
     hidden.kill_host()
     waiting = wait_for_status(submitter, id, lambda status: "Waiting for capacity" in status["reason"])
     assert (waiting["phase"], "node3" in waiting["reason"]) == ("Pending", True)
