@@ -9,6 +9,7 @@ from activities.app_project import get_app_project
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
+from activities.lost_volumes import announce_lost_volumes
 from iarnet.apps.storage.workloads import announce_storage_stop
 from iarnet.data.backups.fence import is_fenced
 from iarnet.errors import Conflict, InstanceFailed, NotFound
@@ -226,8 +227,11 @@ class RecoveryActivities:
             spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             await deliver_image(provider, self._images, spec.image, spec.image_pin, spec.project)
             await self._firewall.prepare_start(provider, spec)
+            loss = await announce_lost_volumes(self._store, provider, spec, self._clock())
             # The provider rejects the instance's own epoch once the running deployment has used a newer one.
             created = await provider.deploy(spec.model_copy(update={"epoch": app.epoch}))
+            if loss:
+                await self._store.instances.record_problem(created, loss)
             return created.model_copy(update={"notes": ()})
 
     async def _has_seeding_successor(self, spec: InstanceSpec) -> bool:

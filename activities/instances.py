@@ -15,6 +15,7 @@ from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
 from activities.instance_recovery import ConfirmControl
+from activities.lost_volumes import announce_lost_volumes
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
@@ -138,6 +139,7 @@ class InstanceActivities:
             spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
             fault_injection.crash_if_fault_armed("instance.intended")
+            loss = await announce_lost_volumes(self._store, provider, spec, self._clock())
             file_notes = await self._restore_files(op_input, spec)
             if op_input.operation.is_skipped:
                 return await self._skip_job(provider, spec)
@@ -154,6 +156,8 @@ class InstanceActivities:
                     deployed = deployed.model_copy(update={"notes": (*file_notes, *deployed.notes)})
                     instance = deployed.model_copy(update={"notes": ()})
                     await self._store.instances.record(instance)
+                    if loss:
+                        await self._store.instances.record_problem(instance, loss)
                 fault_injection.crash_if_fault_armed("instance.recorded")
                 await self._record_notes(deployed)
                 ready = await self._await_and_admit(op_input, provider, spec, instance)

@@ -35,7 +35,7 @@ _ERROR_EVENTS = (
     "instance.oom-killed",
     "instance.exited",
 )
-_WARNING_EVENTS = ("app.degraded", "instance.killed", "instance.restarted")
+_WARNING_EVENTS = ("app.degraded", "instance.killed", "instance.restarted", "volume.lost")
 
 
 class _CamelCaseValue(Value):

@@ -123,6 +123,26 @@ def test_lists_volumes_and_deletes_only_unneeded_ones(
     assert "not found" in running.cli("volumes", "ls", app).err
 
 
+def test_status_reports_a_volume_that_healing_has_replaced(
+    running: NodeProcess, repositories: Path, client: docker.DockerClient
+) -> None:
+    app, db = f"emptied-{running.name}", worker("db", volumes="{data: /data}", stop_grace_period="0s")
+    running.ok("deploy", application(repositories / "emptied", db).url, "--name", app)
+    running.ok("apps", "restart", app)
+    assert running.ok("--json", "status", app).json["problems"] == []
+
+    owned = {"label": f"iarnet.app={app}"}
+    running.kill()
+    for each in (*client.containers.list(all=True, filters=owned), *client.volumes.list(filters=owned)):
+        each.remove(force=True)
+    running.up()
+    until(lambda: "volume.lost" in running.ok("apps", "events", app).out, "healing finds the loss", 120)
+    until(lambda: running.ok("--json", "status", app).json["status"] == "running", "healing has ended", 120)
+    assert "db/data was deleted" in " ".join(running.ok("status", app).out.split())
+    assert running.ok("apps", "events", app).out.count("volume.lost") == 1
+    running.ok("apps", "rm", app, "--yes", "--delete-data")
+
+
 def test_application_waits_for_its_data_until_it_is_given_up(
     tmp_path: Path, repositories: Path, docker_url: str
 ) -> None:
