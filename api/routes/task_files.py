@@ -8,13 +8,15 @@ from collections.abc import AsyncIterator
 from typing import Annotated
 from urllib.parse import quote
 
-from fastapi import APIRouter, Header, Query, Request
+from fastapi import APIRouter, Depends, Header, Query, Request
 from fastapi.responses import StreamingResponse
 from pydantic import Field
 from starlette.requests import ClientDisconnect
 
+from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.routes.task_exec import get_permitted_task
 from api.routes.tasks import TasksDep
 from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import Value
@@ -95,6 +97,22 @@ async def upload_task_input(
         raise InvalidInput("The upload was interrupted.", where="body", hint="Send it again.") from None
 
 
+async def _select_checkpoints(
+    task_id: TaskId,
+    context: ContextDep,
+    principal: PrincipalDep,
+    checkpoints: Annotated[
+        bool, Query(description="In place of the outputs, the checkpoints that were saved from a cloud machine.")
+    ] = False,
+) -> bool:
+    if checkpoints:
+        await get_permitted_task(context, task_id, principal)
+    return checkpoints
+
+
+_CheckpointsDep = Annotated[bool, Depends(_select_checkpoints)]
+
+
 @router.get(
     "/tasks/{task_id}/files",
     operation_id="listTaskFiles",
@@ -102,9 +120,12 @@ async def upload_task_input(
     responses=error_responses(NotFound, Conflict),
     dependencies=[require("task.read", "task")],
 )
-async def list_task_files(task_id: TaskId, tasks: TasksDep, attempt: _AttemptQuery = None) -> TaskFileList:
+async def list_task_files(
+    task_id: TaskId, tasks: TasksDep, checkpoints: _CheckpointsDep, attempt: _AttemptQuery = None
+) -> TaskFileList:
     """Return the files that an attempt of a finished task left in its output directory."""
-    return TaskFileList(files=await tasks.files.list_outputs(await tasks.store.tasks.get(task_id), attempt))
+    task = await tasks.store.tasks.get(task_id)
+    return TaskFileList(files=await tasks.files.list_outputs(task, attempt, checkpoints=checkpoints))
 
 
 @router.post(
@@ -140,13 +161,15 @@ async def collect_task_files(
 async def download_task_files(
     task_id: TaskId,
     tasks: TasksDep,
+    checkpoints: _CheckpointsDep,
     path: Annotated[str, Query(max_length=MAX_PATH_BYTES, description="Only this file, and no archive.")] = "",
     attempt: _AttemptQuery = None,
     range: Annotated[str, Header(description="One range of bytes, such as `bytes=1024-`.")] = "",
     if_range: Annotated[str, Header(description="Ignore `Range` unless this is the `ETag`.")] = "",
 ) -> StreamingResponse:
     """Return all outputs as a tar archive, or one file. Either is an attachment, whatever its content."""
-    download = await tasks.files.open_outputs(await tasks.store.tasks.get(task_id), path, attempt)
+    task = await tasks.store.tasks.get(task_id)
+    download = await tasks.files.open_outputs(task, path, attempt, checkpoints=checkpoints)
     name, tag = quote(posixpath.basename(path) or f"{task_id}-outputs.tar", safe=""), f'"{download.version}"'
     headers = DOWNLOAD_HEADERS | {"Content-Disposition": f"attachment; filename*=UTF-8''{name}"}
     requested = _parse_range(range, download.size_bytes) if if_range in ("", tag) else None

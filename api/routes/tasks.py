@@ -30,7 +30,7 @@ from iarnet.models.base import PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskId, TaskLogLine, TaskSpec, TaskState, TaskSubmission
 from iarnet.scheduling.queue.task_queue import order_queue
-from iarnet.tasks.own_volume import list_kept_volumes, needs_own_volume
+from iarnet.tasks.own_volume import get_volume_state, list_kept_volumes, needs_own_volume
 from iarnet.tasks.service import TaskService
 
 router = APIRouter(prefix="/api/v1/tasks", tags=["tasks"])
@@ -89,7 +89,8 @@ def authorize_specs(principal: Principal, specs: Sequence[TaskSpec], project: st
 async def authorize_removal(tasks: TaskService, principal: Principal, task_id: str) -> None:
     """Raise `Forbidden` if a removal could delete another user's own volume, unless the principal may read it."""
     task = await tasks.store.tasks.get(task_id)
-    has_files = task.claim or list_kept_volumes(task) or (needs_own_volume(task) and not task.is_finished)
+    has_volume = list_kept_volumes(task) or get_volume_state(task).saved
+    has_files = task.claim or has_volume or (needs_own_volume(task) and not task.is_finished)
     if has_files and task.actor != principal.name:
         authorize(principal, "app.exec", Resource(kind="task", name=task.id, project=task.project))
 

@@ -82,19 +82,26 @@ class TaskClient:
             time.sleep(_RETRY_DELAY_S)
             found = self._repeat(lambda client: client.get("tasks", task_id), hint)
 
-    def list_outputs(self, task_id: str, attempt: int | None) -> list[TaskFile]:
-        """Return a task's output files, with their offsets for `read_outputs`."""
+    def list_outputs(self, task_id: str, attempt: int | None, *, checkpoints: bool = False) -> list[TaskFile]:
+        """Return a task's output files or saved checkpoints, with their offsets for `read_outputs`."""
         hint = f"Run `iarnet tasks download {task_id}` later."
-        found = self._repeat(lambda client: client.get("tasks", task_id, "files", attempt=attempt), hint)
+        found = self._repeat(
+            lambda client: client.get("tasks", task_id, "files", attempt=attempt, checkpoints=checkpoints or None),
+            hint,
+        )
         return [TaskFile.model_validate(file, extra="ignore") for file in found["files"]]
 
-    def read_outputs(self, task_id: str, attempt: int | None, start: int, end: int) -> Generator[bytes, None, None]:
+    def read_outputs(
+        self, task_id: str, attempt: int | None, start: int, end: int, *, checkpoints: bool = False
+    ) -> Generator[bytes, None, None]:
         """Yield a range of the archive of a task's outputs. After an interruption, only the rest is requested."""
         while start < end:
             try:
                 if self._failing_since is not None:
                     self._client = self._session.reconnect()
-                for chunk in self._client.download_range(start, end, "tasks", task_id, "download", attempt=attempt):
+                for chunk in self._client.download_range(
+                    start, end, "tasks", task_id, "download", attempt=attempt, checkpoints=checkpoints or None
+                ):
                     self._failing_since, start = None, start + len(chunk)
                     yield chunk
                 if start < end:

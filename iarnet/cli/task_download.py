@@ -2,8 +2,9 @@
 
 import os
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -60,21 +61,23 @@ def download_outputs(
     attempt: int | None = None,
     *,
     top: Path | None = None,
+    checkpoints: bool = False,
 ) -> list[TaskFile]:
     """Download a task's outputs, or the file at `path` among them, into a directory, and return the files.
 
     Outputs that are still in the task's instance are collected first. `attempt` is as for
     `Task.find_output_attempt`. `top` is the directory that the user has named, if `directory` is below it.
+    `checkpoints` selects the archives that were saved from a cloud machine instead.
     """
     # Imported lazily: a task without outputs does not need it.
     from iarnet.cli.directory_files import record_outputs
 
     client = TaskClient(session)
-    if source := task.find_output_attempt(attempt):
+    if not checkpoints and (source := task.find_output_attempt(attempt)):
         attempt = source.number
         if task.is_finished and source.holds_outputs:
             task = _collect_again(session, client, task, attempt)
-    entries = client.list_outputs(task.id, attempt)
+    entries = client.list_outputs(task.id, attempt, checkpoints=checkpoints)
     if path:
         if not (found := next((each for each in entries if (each.path, each.type) == (path, "file")), None)):
             hint = f"Run `iarnet tasks files {task.id}`."
@@ -83,13 +86,16 @@ def download_outputs(
     files = [file for file in entries if file.type == "file"]
     with translate_os_errors("write", directory):
         record_outputs(top or directory, (directory / file.path for file in files if is_safe_path(file.path)))
+        read = partial(client.read_outputs, task.id, attempt, checkpoints=checkpoints)
         try:
-            _fetch_missing(session, client, task, attempt, find_missing_files(entries, directory))
+            _fetch_missing(session, read, find_missing_files(entries, directory))
         except Conflict:  # a part that an earlier command has left was damaged, and is now discarded
-            _fetch_missing(session, client, task, attempt, find_missing_files(entries, directory))
+            _fetch_missing(session, read, find_missing_files(entries, directory))
     if not session.output.json:
         size = format_size(sum(file.size_bytes for file in files))
         session.output.print_note(f"Saved {len(files)} file{'s' * (len(files) != 1)} ({size}B) to {directory}.")
+    if checkpoints:
+        return files
     if (source := task.find_output_attempt(attempt)) and source.was_given_up:
         ending = "" if source.exit_code is None else f" Its program exited with {source.exit_code}."
         note = f"The files are from attempt {attempt}, which was given up, and may be incomplete.{ending}"
@@ -156,12 +162,12 @@ def _collect_again(session: CliSession, client: TaskClient, task: "Task", attemp
 
 
 def _fetch_missing(
-    session: CliSession, client: TaskClient, task: "Task", attempt: int | None, missing: Sequence[MissingFile]
+    session: CliSession, read: Callable[[int, int], Generator[bytes, None, None]], missing: Sequence[MissingFile]
 ) -> None:
     total, done = sum(each.partial.size_bytes for each in missing), sum(each.partial.position for each in missing)
     with show_progress(session.output, "Downloading", total, done) as advance:
         for group in _group_neighbors(missing):
-            with closing(client.read_outputs(task.id, attempt, group[0].start, group[-1].end)) as chunks:
+            with closing(read(group[0].start, group[-1].end)) as chunks:
                 _write_files(group, chunks, advance)
 
 

@@ -56,6 +56,7 @@ class OwnVolume(Value):
         failed_on: The providers to which the files could not be brought since the last start.
         checkpoints: The newest copies in the backup target, oldest first.
         is_copied: The newest copy was made after the last attempt had ended, so it equals the volume.
+        saved: The keys of the volumes that were saved to the node, because their cloud machine was destroyed.
         copy_problem: Why the last copy has failed; empty if it has not.
     """
 
@@ -66,6 +67,7 @@ class OwnVolume(Value):
     failed_on: tuple[str, ...] = ()
     checkpoints: tuple[Checkpoint, ...] = ()
     is_copied: bool = False
+    saved: tuple[str, ...] = ()
     copy_problem: str = ""
 
     @property

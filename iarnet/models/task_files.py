@@ -93,7 +93,7 @@ class TaskFile(Value):
 
 
 class FileSet(Value):
-    """The index of an upload, or of the outputs of an attempt. `archive` names its file in `FileStorage`.
+    """The index of an upload, an attempt's outputs or a saved volume. `archive` names its file in `FileStorage`.
 
     `bases` are the IDs of the sets of earlier attempts, oldest first. Their files count unless they are replaced.
     """
@@ -134,6 +134,11 @@ def build_upload_id(project: str, files: Iterable[TaskFile]) -> str:
 def build_outputs_id(task_id: str, attempt: int | None = None) -> str:
     """Return the ID of the file set that holds a task's outputs, or those of one attempt."""
     return f"outputs.{task_id}" + (f".{attempt}" if attempt else "")
+
+
+def build_saved_volume_id(key: str) -> str:
+    """Return the ID of the file set that holds the archive of a task's own volume."""
+    return f"volume.{key}"
 
 
 def merge_file_sets(sets: Sequence[FileSet]) -> list[tuple[TaskFile, str]]:

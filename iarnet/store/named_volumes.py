@@ -113,6 +113,19 @@ async def list_absent_owners(store: Store, provider_id: str) -> dict[str, Task]:
     return found
 
 
+async def list_leftover_checkpoints(store: Store, provider_id: str) -> list[tuple[Task, OwnVolumeLocation]]:
+    """Return the checkpoint volumes on a provider that are kept but that no attempt will mount, with their tasks."""
+    found = []
+    for record in (each for each in await store.volumes.list(TASK_APP) if each.provider_id == provider_id):
+        with suppress(NotFound):
+            task = await store.tasks.get(record.key.partition("/")[0])
+            if (state := task.own_volume) and not task.claim and task.state != "succeeded":
+                volume = OwnVolumeLocation(provider_id=provider_id, key=record.key)
+                if volume in state.abandoned or (volume == state.current and task.is_finished):
+                    found.append((task, volume))
+    return found
+
+
 def find_mount(task: Task, name: str) -> TaskVolume | None:
     """Return a task's mount of a named volume, or None."""
     return next((each for each in task.spec.volumes if each.name == name), None)

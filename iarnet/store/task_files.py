@@ -54,10 +54,7 @@ class SqlTaskFileRepository:
         """Check the attempt, and write the rows and their references in one transaction."""
 
         def work(connection: Connection) -> None:
-            task: Task | None = select_rows(connection, _TASKS, id=task_id).scalar()
-            if not task:
-                message = f"Task {task_id} has been removed, so its outputs are not stored."
-                raise Conflict(message, where=task_id, hint="Submit it again.")
+            task = _require_task(connection, task_id)
             _replace(connection, file_set, _EXPIRED)
             users = [task_id]
             if task.state not in WAITING_STATES and task.next_attempt_number == attempt + 1:
@@ -70,6 +67,17 @@ class SqlTaskFileRepository:
                 connection.execute(file_set_references.insert(), reference)
 
         ids = (*file_set.bases, file_set.id)
+        await self._database.write_serializable(work)
+
+    async def put_volume(self, task_id: str, file_set: FileSet) -> None:
+        """Write the row and its reference in one transaction."""
+
+        def work(connection: Connection) -> None:
+            _require_task(connection, task_id)
+            _replace(connection, file_set, _EXPIRED)
+            delete_rows(connection, file_set_references, task_id=task_id, file_set_id=file_set.id)
+            connection.execute(file_set_references.insert(), {"task_id": task_id, "file_set_id": file_set.id})
+
         await self._database.write_serializable(work)
 
     async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:
@@ -100,6 +108,14 @@ def add_file_references(connection: Connection, tasks: Sequence[Task]) -> None:
     pairs |= {(task.id, build_outputs_id(task.id)) for task in tasks if task.spec.outputs}
     if pairs:
         connection.execute(file_set_references.insert(), [{"task_id": a, "file_set_id": b} for a, b in pairs])
+
+
+def _require_task(connection: Connection, task_id: str) -> Task:
+    task: Task | None = select_rows(connection, _TASKS, id=task_id).scalar()
+    if not task:
+        message = f"Task {task_id} has been removed, so its files are not stored."
+        raise Conflict(message, where=task_id, hint="Submit it again.")
+    return task
 
 
 def _replace(connection: Connection, file_set: FileSet, expires_at: datetime) -> None:

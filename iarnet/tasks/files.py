@@ -22,6 +22,7 @@ from iarnet.models.task_files import (
     TaskFile,
     TaskUpload,
     build_outputs_id,
+    build_saved_volume_id,
     build_upload_id,
     is_safe_path,
     merge_file_sets,
@@ -92,6 +93,24 @@ class TaskFileService:
             id=id, type=type, size_bytes=stored.size_bytes, file_count=stored.file_count, expires_at=expires_at
         )
 
+    async def save_volume(self, task: Task, key: str, archive: AsyncIterable[bytes], size_bytes: int) -> None:
+        """Store the tar archive of a task's own volume, which occupies `size_bytes`, until the task is removed.
+
+        Raises:
+            InsufficientCapacity: The disk has no room for it.
+            TimeoutError: The archive has stalled.
+        """
+        async with open_upload(self.policy.files) as incoming:
+            await asyncio.to_thread(incoming.require_room, size_bytes)
+            # As one file, so that it keeps its links, and `tasks.max_files` does not apply.
+            file = await incoming.receive_file(archive, is_executable=False)
+            files = (file.model_copy(update={"path": f"{key.partition('/')[2]}.tar"}),)
+            saved = FileSet(
+                id=build_saved_volume_id(key), archive=incoming.path.name, project=task.project, files=files
+            )
+            incoming.is_kept = True
+            await self.store.task_files.put_volume(task.id, saved)
+
     async def check_inputs(self, tasks: Sequence[Task]) -> None:
         """Check the inputs of new tasks, as far as they exist.
 
@@ -118,21 +137,26 @@ class TaskFileService:
         with await asyncio.to_thread(file_archive.open_archive, files, mtime) as archive:
             yield archive
 
-    async def list_outputs(self, task: Task, attempt: int | None = None) -> list[TaskFile]:
+    async def list_outputs(
+        self, task: Task, attempt: int | None = None, *, checkpoints: bool = False
+    ) -> list[TaskFile]:
         """Return a task's outputs with their offsets in the archive of `open_outputs`.
 
-        `attempt` is as for `Task.find_output_attempt`.
+        `attempt` is as for `Task.find_output_attempt`. `checkpoints` selects the archives of `save_volume` instead.
 
         Raises:
+            InvalidInput: Both are given.
             Conflict: The task has not finished.
             NotFound: It has no outputs, or the directory lacks their content.
         """
-        files, _ = await self._load_files(_select_outputs(task, attempt), task.project)
+        files, _ = await self._load_downloads(task, attempt, checkpoints=checkpoints)
         return await asyncio.to_thread(file_archive.locate_files, [file for file, _ in files], _get_mtime(task))
 
-    async def open_outputs(self, task: Task, path: str = "", attempt: int | None = None) -> Download:
+    async def open_outputs(
+        self, task: Task, path: str = "", attempt: int | None = None, *, checkpoints: bool = False
+    ) -> Download:
         """Return one of a task's output files, or without `path`, an archive of all. Raises as `list_outputs`."""
-        files, version = await self._load_files(_select_outputs(task, attempt), task.project)
+        files, version = await self._load_downloads(task, attempt, checkpoints=checkpoints)
         if not path:
             archive = await asyncio.to_thread(file_archive.open_archive, files, _get_mtime(task))
             return Download(archive, 0, archive.seek(0, io.SEEK_END), version)
@@ -168,6 +192,19 @@ class TaskFileService:
                     continue
             orphans.append(name)
         await asyncio.to_thread(self._delete, orphans)
+
+    async def _load_downloads(
+        self, task: Task, attempt: int | None, *, checkpoints: bool
+    ) -> tuple[list[tuple[TaskFile, Path]], str]:
+        if not checkpoints:
+            return await self._load_files(_select_outputs(task, attempt), task.project)
+        if attempt:
+            raise InvalidInput("Checkpoints belong to no attempt.", where="attempt", hint="Omit the attempt.")
+        if not (keys := task.own_volume.saved if task.own_volume else ()):
+            hint = f"If it has a volume, run `iarnet volumes cp {task.id}: DIRECTORY`."
+            raise NotFound(f"The node has not saved any checkpoints of task {task.id}.", where=task.id, hint=hint)
+        sets = [await self._load_files(build_saved_volume_id(key), task.project) for key in keys]
+        return [file for files, _ in sets for file in files], sets[-1][1]
 
     async def _load_files(self, id: str, project: str) -> tuple[list[tuple[TaskFile, Path]], str]:
         """Return the files of a set and of its bases, each with its archive, and the name of its own archive."""

@@ -99,6 +99,18 @@ def record_copy_problem(task: Task, number: int, problem: str) -> Task:
     return task if _is_superseded(task, number) else update_volume_state(task, copy_problem=problem)
 
 
+def record_saved_volume(task: Task, volume: OwnVolumeLocation) -> Task:
+    """Return the task without one of its volumes, whose files the node now has."""
+    state = get_volume_state(task)
+    return update_volume_state(
+        task,
+        current=None if state.current == volume else state.current,
+        abandoned=tuple(each for each in state.abandoned if each != volume),
+        saved=tuple(dict.fromkeys((*state.saved, volume.key))),
+        copy_problem="",
+    )
+
+
 def _is_superseded(task: Task, number: int) -> bool:
     """Return whether an attempt was given up, or a later one has received a volume."""
     newest = next((each for each in reversed(task.attempts) if each.volume), None)

@@ -152,7 +152,7 @@ class TaskService:
     async def remove(self, task_id: str) -> None:
         """Delete a task, its log, files, volume and instance. Raises `NotFound`, or `Conflict` until it ends."""
         task = await self.store.tasks.delete(task_id)
-        if task.spec.uses_files:
+        if task.spec.uses_files or get_volume_state(task).saved:
             await self.files.delete_unused([task])
         await self._remove_instance(task)
 

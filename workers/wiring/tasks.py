@@ -34,6 +34,7 @@ def wire_tasks(node: NodeAdapters) -> Wiring:
         providers=node.providers,
         helpers=helpers,
         checkpoints=CheckpointStore(store=node.store, targets=node.backup_targets, owner=node.owner),
+        files=service.files,
         janitor=service.janitor,
         policy=service.policy,
         clock=node.clock,

@@ -40,6 +40,9 @@ def download_task_files(
     attempt: Annotated[
         int | None, typer.Option(min=1, metavar="N", help="The attempt. Defaults to the last that has outputs.")
     ] = None,
+    checkpoints: Annotated[
+        bool, typer.Option("--checkpoints", help="Get the checkpoints that were saved from a cloud machine.")
+    ] = False,
 ) -> None:
     """Download a finished task's output files.
 
@@ -51,6 +54,5 @@ def download_task_files(
     directory = resolve_local_path(session, f"{task.id}-outputs" if output is None else output)
     if task.spec.source and task.spec.source.is_upload:
         mark_output_directory(directory, session.cwd.resolve())
-    session.output.print_result(
-        {"directory": str(directory), "files": download_outputs(session, task, directory, path, attempt)}
-    )
+    files = download_outputs(session, task, directory, path, attempt, checkpoints=checkpoints)
+    session.output.print_result({"directory": str(directory), "files": files})

@@ -206,6 +206,8 @@ def list_volume_facts(
     if volume and spec.checkpoint_target:
         newest = _format_time(volume.checkpoints[-1].time) if volume.checkpoints else "none yet"
         yield "Last copy", f"{newest}, in {spec.checkpoint_target}. {volume.copy_problem}".strip()
+    elif volume:
+        yield "Problem", volume.copy_problem
 
 
 def _parse_tasks(found: schemas.TaskList | schemas.TaskPage | schemas.TaskQueue) -> list[Task]:
@@ -259,6 +261,8 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     yield from (("Preemptible", "" if spec.preemptible else "no"), ("Gang", ", ".join(task.gang)))
     yield "Failover", "" if spec.failover else "no"
     yield from list_volume_facts(spec, None if task.state == "succeeded" else task.own_volume, task.attempts)
+    if task.own_volume and task.own_volume.saved:
+        yield "Saved files", f"on the node. Run `iarnet tasks download {task.id} --checkpoints`."
     yield "Depends on", ", ".join(task.dependencies)
     yield "Inputs", ", ".join(each.name or "." for each in spec.inputs)
     for attempt, outputs in ((each, each.outputs) for each in reversed(task.attempts) if each.outputs):

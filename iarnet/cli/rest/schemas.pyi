@@ -5038,6 +5038,7 @@ class InstanceSpec(TypedDict):
     gang: NotRequired[GangNetwork | None]
     workload: NotRequired[Literal['container', 'process', 'vm']]
     task_files: NotRequired[bool]
+    workdir_outputs: NotRequired[bool]
     allocation: NotRequired[str | None]
     vm: NotRequired[VmOptions]
     max_price: NotRequired[float | None]
@@ -5211,6 +5212,7 @@ class OwnVolume(TypedDict):
     failed_on: NotRequired[list[str]]
     checkpoints: NotRequired[list[Checkpoint]]
     is_copied: NotRequired[bool]
+    saved: NotRequired[list[str]]
     copy_problem: NotRequired[str]
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
@@ -14,6 +14,7 @@ from iarnet.data.backups.freeze import freeze_instances
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import MountedVolumes, copy_verified
 from iarnet.errors import BackupCorrupt, Conflict, IarnetError, NotFound, StoreUnavailable, VolumeUnavailable
+from iarnet.models.cloud import MachineRequest
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.own_volume import DEFAULT_CHECKPOINT_INTERVAL_S, Checkpoint, OwnVolumeLocation
 from iarnet.models.task import Task
@@ -26,8 +27,10 @@ from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue.task_lifecycle import build_task_instance
 from iarnet.scheduling.queue.volume_placement import describe_lost_home
 from iarnet.store.base import Clock, Store
+from iarnet.store.named_volumes import list_leftover_checkpoints
 from iarnet.tasks import own_volume as transitions
 from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.own_volume import find_own_volume, get_volume_state
 
@@ -47,6 +50,7 @@ class OwnVolumeKeeper:
     providers: Providers
     helpers: VolumeHelpers
     checkpoints: CheckpointStore
+    files: TaskFileService
     janitor: TaskJanitor
     policy: TaskPolicy
     clock: Clock
@@ -97,7 +101,7 @@ class OwnVolumeKeeper:
 
     @property
     def controller(self) -> Controller:
-        """The controller that deletes unused copies, and the helpers that an outage or a crash has left."""
+        """The controller that saves the checkpoints on idle machines, and deletes unused copies and helpers."""
         return Controller("task-checkpoints", self._clean_up, scope="process", interval_s=_CLEANUP_INTERVAL_S)
 
     async def _is_reachable(self, provider_id: str) -> bool:
@@ -107,8 +111,8 @@ class OwnVolumeKeeper:
 
     async def _take_over(self, task: Task, volume: OwnVolumeLocation) -> bool:
         """Stop the instances that were given up and may still write to a volume. Return whether it exists."""
-        for each in task.attempts[:-1]:
-            if each.exit_code is None and each.volume == volume.key:
+        for each in task.attempts:
+            if each != task.active_attempt and each.exit_code is None and each.volume == volume.key:
                 await self.janitor.stop_given_up(task, each, self.providers.get(volume.provider_id))
         if is_present := volume.key in await self.helpers.list_volume_keys(TASK_APP, volume.provider_id):
             await self.store.volumes.confirm([VolumeRecord(app=TASK_APP, **dict(volume))])
@@ -207,8 +211,12 @@ class OwnVolumeKeeper:
         *,
         scratch: str = "",
         writer: InstanceSpec | None = None,
+        workflow_id: str = "",
     ) -> AsyncIterator[MountedVolumes]:
-        """Run a helper for the block. With a `writer`, it creates the volume."""
+        """Run a helper for the block. With a `writer`, it creates the volume.
+
+        It is removed if the workflow ends, which by default is the task's.
+        """
         is_cluster = self.providers.get(volume.provider_id).info.capabilities.disk_limit == "native"
         helper = VolumeHelper(
             app=TASK_APP,
@@ -217,7 +225,7 @@ class OwnVolumeKeeper:
                 HelperVolume(key=volume.key),
                 *([HelperVolume(key=scratch, is_scratch=True)] if scratch else []),
             ),
-            workflow_id=task.workflow_id,
+            workflow_id=workflow_id or task.workflow_id,
             run_id="",
             purpose=f"{_PURPOSE} {purpose} {volume.key}",
             writable=writer is not None,
@@ -244,7 +252,36 @@ class OwnVolumeKeeper:
     async def _clean_up(self) -> None:
         if self._may_have_helpers:
             await self._remove_idle_helpers()
+        await self._save_from_idle_machines()
         await self.checkpoints.delete_unused()
+
+    async def _save_from_idle_machines(self) -> None:
+        for pool in await self.store.pools.list_pools():
+            for machine in pool.machines:
+                if machine.state != "draining" or not await self._is_reachable(machine.name):
+                    continue
+                for task, volume in await list_leftover_checkpoints(self.store, machine.name):
+                    with suppress(NotFound):  # the task has been removed
+                        await self._save(task, volume, MachineRequest(pool=pool.name, name=machine.name))
+
+    async def _save(self, task: Task, volume: OwnVolumeLocation, machine: MachineRequest) -> None:
+        """Move a volume from a machine that is about to be destroyed to the node. A failure is only stored."""
+        try:
+            if not await self._take_over(task, volume):
+                await self.store.volumes.delete(TASK_APP, volume.provider_id, [volume.key])
+                return
+            async with self._open(task, volume, "save", workflow_id=machine.workflow_id) as mounted:
+                size_bytes = (await mounted.measure()).used_bytes
+                async with aclosing(mounted.export_archive(volume.key, allow_changes=False)) as archive:
+                    await self.files.save_volume(task, volume.key, archive, size_bytes)
+        except (IarnetError, TimeoutError) as error:
+            cause = f"{error.message} {error.hint}".strip() if isinstance(error, IarnetError) else "It has stalled."
+            log.warning("checkpoints not saved", task=task.id, problem=cause)
+            problem = f"Saving the checkpoints from {volume.provider_id} failed, and is repeated. {cause}"
+            await self._update(task, partial(transitions.update_volume_state, copy_problem=problem))
+        else:
+            await self._update(task, partial(transitions.record_saved_volume, volume=volume))
+            self.janitor.schedule_cleanup(volume.provider_id)
 
     async def _remove_idle_helpers(self) -> None:
         """Remove the helpers that are not in use, which would otherwise stay for as long as their task runs."""

@@ -39,7 +39,11 @@ async def plan_task_transfer(store: Store, task_id: str, volume: str = "", *, wr
     task, key = await store.tasks.get(task_id), f"{task_id}/{volume}"
     if earlier := next((each for each in get_volume_state(task).abandoned if each.key == key), None):
         return await _build_request(store, TASK_APP, key, earlier.provider_id, writable=writable)
-    if (found := find_own_volume(task)) is None:
+    found, saved = find_own_volume(task), get_volume_state(task).saved
+    if key in saved or (saved and not found):
+        hint = f"Run `iarnet tasks download {task_id} --checkpoints`."
+        raise NotFound(f"The volume of {task_id} was saved from its idle cloud machine.", where=task_id, hint=hint)
+    if found is None:
         hint = "A claim has one once it has started. A task with retries has one until it succeeds."
         raise NotFound(f"{task_id} has no volume.", where=task_id, hint=hint)
     if volume and found.key != key:

@@ -42,7 +42,7 @@ from iarnet.runtime.ssrf_guard import require_allowed_addresses
 from iarnet.scheduling.placement.capacity import allocatable_resources
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
-from iarnet.store.named_volumes import list_absent_owners
+from iarnet.store.named_volumes import list_absent_owners, list_leftover_checkpoints
 
 _UNLISTED_HINT = "Restore its tags, or give the pool a credential of its account."
 _POLL_S, _CHECK_S, _SWEEP_S = 3.0, 15.0, 60.0
@@ -115,7 +115,7 @@ async def destroy_orphans(store: Store, secrets: SecretStore, owner: str, pool: 
 
 
 async def list_lasting_volumes(store: Store, provider_id: str) -> list[str]:
-    """Return the volumes for which a machine is kept, as `APP/KEY`. The checkpoints of a finished task are none."""
+    """Return the volumes for which a machine is kept, as `APP/KEY`. A finished task's are saved instead."""
     awaited = {key for key, task in (await list_absent_owners(store, provider_id)).items() if not task.is_finished}
     records = (each for each in await store.volumes.list() if each.provider_id == provider_id)
     lasting = (
@@ -240,6 +240,9 @@ class _MachineStep:
         """Remove the provider of a drained machine. That is refused if work has arrived after all."""
         if (left_s := _DRAIN_S - (self._now() - self.machine.changed_at).total_seconds()) > 0:
             return left_s
+        if await self._is_registered() and (reason := await self._find_unsaved_files()):
+            await self._save(message=reason)
+            return _CHECK_S
         if not await self._find_instances():
             raise NotFound(
                 f"It answers, but the vendor does not list {self.machine.instance_id}.", hint=_UNLISTED_HINT
@@ -299,6 +302,20 @@ class _MachineStep:
         apps |= {each.app for each in await self._store.instances.list(provider_id=self._name)}
         names = sorted({"tasks" if is_task_app(app) else app for app in apps})
         return f"It runs {', '.join(names[:5])}." if names else ""
+
+    async def _find_unsaved_files(self) -> str:
+        """Return which files of a task exist only on the machine, or "". `OwnVolumeKeeper` saves checkpoints."""
+        for task, _ in await list_leftover_checkpoints(self._store, self._name):
+            waiting = f"It is kept until the checkpoints of task {task.id} are saved to the node."
+            problem = task.own_volume.copy_problem if task.own_volume else ""
+            return " ".join(filter(None, (waiting, problem, f"To discard them, run `iarnet tasks rm {task.id}`.")))
+        for task in await self._store.tasks.list_tasks(kind="task"):
+            for attempt in (each for each in task.attempts if each.provider_id == self._name and each.holds_outputs):
+                return (
+                    f"It holds outputs of task {task.id}. Run `iarnet tasks download {task.id} --attempt "
+                    f"{attempt.number}`, or discard them with `iarnet tasks rm {task.id}`."
+                )
+        return ""
 
     async def _list_volumes(self) -> list[str]:
         return await list_lasting_volumes(self._store, self._name)

@@ -155,6 +155,9 @@ class TaskFileRepository(Protocol):
             Conflict: The task no longer exists.
         """
 
+    async def put_volume(self, task_id: str, file_set: FileSet) -> None:
+        """Store the archive of a task's own volume until the task is removed. Raises `Conflict` if it has been."""
+
     async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:
         """Return the description of a set. Raises `NotFound`."""
         ...

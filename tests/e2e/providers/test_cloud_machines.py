@@ -1,10 +1,12 @@
 """Pools that create machines, against Moto's EC2 server. The node and the machines are in network namespaces."""
 
 import sqlite3
+import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from datetime import datetime
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,7 +15,15 @@ from iarnet.runtime.fault_injection import FAULT_POINTS
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import until
 from tests.support.node.hosts import HostedNode, create_internet
-from tests.support.node.tasks import describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
+from tests.support.node.tasks import (
+    block_task_files,
+    describe_script,
+    get_task,
+    read_output,
+    submit,
+    wait_for_end,
+    wait_for_output,
+)
 from tests.support.providers.cloud import KEY_ID, SECRET_KEY, Ec2, Hypervisor, get_pool, run_ec2
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
@@ -105,6 +115,36 @@ def test_waiting_task_causes_one_machine_which_is_destroyed_when_idle(cloud: Clo
     assert "advance_machine" in history
     assert not [word for word in (SECRET_KEY, "PRIVATE KEY") if word in history + node.log.read_text()]
     node.ok("providers", "pools", "rm", "burst", "--yes")
+
+
+def test_files_of_a_failed_task_outlive_its_idle_machine(cloud: Cloud, tmp_path: Path) -> None:
+    node, script = cloud.node, "cd $IARNET_CHECKPOINT_DIR; echo step >> model; ln -sf model latest; exit 1"
+    cloud.create_pool("saved", "--max-machines=1")
+    with block_task_files(node):
+        place = {"placement": {"pool": "saved"}}
+        task, writer = submit(
+            node,
+            describe_script(script, retries=1, **place),
+            describe_script("touch $IARNET_OUTPUT_DIR/result", outputs=True, **place),
+        )
+        assert [wait_for_end(node, id)["state"] for id in (task, writer)] == ["failed"] * 2
+        assert (
+            f"tasks rm {task}" in cloud.wait_for_machine("saved", "draining", "cannot use its directory")["message"]
+        )
+    cloud.wait_for_machine("saved", "draining", f"tasks download {writer}")
+    node.ok("tasks", "download", writer, "--output", str(tmp_path))
+    cloud.wait_until_empty("saved")
+    assert (cloud.list_states("saved"), (tmp_path / "result").exists()) == (["terminated"], True)
+
+    for words in (("tasks", "show", task), ("volumes", "cp", f"{task}:", str(tmp_path))):
+        assert "--checkpoints" in (answer := node.cli(*words)).out + answer.err
+    node.ok("tasks", "download", task, "--checkpoints", "--output", str(tmp_path))
+    with tarfile.open(tmp_path / "checkpoint-1.tar") as archive:
+        (link,) = (each for each in archive if each.issym())
+        assert (content := archive.extractfile(link))
+        assert content.read() == b"step\nstep\n"
+    node.ok("tasks", "rm", task, "--yes")
+    assert not [*(node.data / "task-files").glob("upload.*")]
 
 
 def test_kills_at_every_step_leave_no_second_machine_and_no_orphan(cloud: Cloud) -> None:

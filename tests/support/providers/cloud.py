@@ -12,6 +12,7 @@ from urllib.parse import parse_qs
 
 from werkzeug import Response
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.conftest import skip_missing
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.hosts import Host, Internet
@@ -21,7 +22,7 @@ from tools.cluster.engines import create_engine, ensure_template
 
 REGION, KEY_ID, SECRET_KEY = "us-east-1", "AKIATESTKEY", "the-secret-half-of-the-key"
 CREDENTIAL = "credentials/aws"
-_IMAGES = ("busybox:stable", "debian:bookworm-slim")
+_IMAGES = ("busybox:stable", "debian:bookworm-slim", HELPER_IMAGE)
 # The installer writes to these directories, and finds the engine at its usual path.
 _BOOT = """
 mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /var/log; mkdir /run/sshd

@@ -137,6 +137,8 @@ async def test_own_files_hold_their_provider(
     assert (refused.status_code, f"{command} {id}" in refused.text) == (409, True)
     colleague = bearer(await add_user(context, "bob", "deployer"))
     assert (await client.delete(f"/api/v1/tasks/{id}", headers=colleague)).status_code == 403
+    for path in (f"/api/v1/tasks/{id}/{route}?checkpoints=true" for route in ("files", "download")):
+        assert [(await client.get(path, headers=each)).status_code for each in (colleague, None)] == [403, 404]
 
     await add_provider(context, "one", "unreachable")
     assert ("holds the" in (await client.delete("/api/v1/providers/one")).text) == (kind == "claim")

@@ -14726,6 +14726,7 @@ export interface components {
          *     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
          *     set only for a platform that replaces instances by itself, which must then never run two at the same time.
          *     With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
+         *     With `workdir_outputs`, its outputs include the files that it writes below its working directory.
          *     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
          *     a task is published, and the provider allocates the host ports that are not set. `allocation` tells a peer
          *     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
@@ -14918,6 +14919,11 @@ export interface components {
              * @default false
              */
             task_files: boolean;
+            /**
+             * Workdir Outputs
+             * @default false
+             */
+            workdir_outputs: boolean;
             /** Allocation */
             allocation: string | null;
             /**
@@ -16871,6 +16877,7 @@ export interface components {
          *         failed_on: The providers to which the files could not be brought since the last start.
          *         checkpoints: The newest copies in the backup target, oldest first.
          *         is_copied: The newest copy was made after the last attempt had ended, so it equals the volume.
+         *         saved: The keys of the volumes that were saved to the node, because their cloud machine was destroyed.
          *         copy_problem: Why the last copy has failed; empty if it has not.
          */
         OwnVolume: {
@@ -16901,6 +16908,11 @@ export interface components {
              * @default false
              */
             is_copied: boolean;
+            /**
+             * Saved
+             * @default []
+             */
+            saved: string[];
             /**
              * Copy Problem
              * @default
@@ -35242,6 +35254,8 @@ export interface operations {
             query?: {
                 /** @description The attempt whose outputs are meant. By default, the last that has any. */
                 attempt?: number;
+                /** @description In place of the outputs, the checkpoints that were saved from a cloud machine. */
+                checkpoints?: boolean;
             };
             header?: never;
             path: {
@@ -35299,6 +35313,8 @@ export interface operations {
                 path?: string;
                 /** @description The attempt whose outputs are meant. By default, the last that has any. */
                 attempt?: number;
+                /** @description In place of the outputs, the checkpoints that were saved from a cloud machine. */
+                checkpoints?: boolean;
             };
             header?: {
                 /** @description One range of bytes, such as `bytes=1024-`. */

@@ -57,6 +57,11 @@ export function AttemptsCard({
           <InlineCode text={t("attempts.oldVolume", { provider: provider_id, name: `iarnet-tasks/${key}` })} />
         </p>
       ))}
+      {task.own_volume?.saved.slice(-1).map((key) => (
+        <p key={key} className="border-b px-4 py-2.5 text-xs text-muted wrap-anywhere">
+          <InlineCode text={t("attempts.savedVolume", { id: key.replace(/\/.*/, "") })} />
+        </p>
+      ))}
       {task.attempts.length === 0 && (
         <EmptyState title={t(task.finished_at ? "attempts.never" : "attempts.notYet")} className="py-6" />
       )}

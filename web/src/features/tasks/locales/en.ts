@@ -132,6 +132,7 @@ export const en = {
     never: "The task never started",
     volume: "Its files are kept on {{provider}}",
     lastCopy: "last copy",
+    savedVolume: "Its checkpoints were saved to the node: `iarnet tasks download {{id}} --checkpoints`",
     oldVolume: "Its old volume on {{provider}} may have newer files: `iarnet volumes cp {{name}}: DIRECTORY`",
     retained: "Instance {{instance}} is retained",
   },

@@ -127,6 +127,7 @@ export const zh: Translation<typeof en> = {
     never: "任务未曾启动",
     volume: "文件保存在 {{provider}}",
     lastCopy: "最近一次复制",
+    savedVolume: "其检查点已保存到节点：`iarnet tasks download {{id}} --checkpoints`",
     oldVolume: "{{provider}} 上的旧卷中可能有更新的文件：`iarnet volumes cp {{name}}: DIRECTORY`",
     retained: "已保留实例 {{instance}}",
   },
