@@ -77,7 +77,7 @@ def get_kept_directory(pod: Object) -> str:
 
 
 def select_written_paths(pod: Object, index: bytes, listing: bytes) -> list[str]:
-    """Return what a task has created or changed in its working directory, unless its outputs have that path.
+    """Return the paths that a task has created or changed in its working directory, unless its outputs have them.
 
     Args:
         pod: The task's pod.
