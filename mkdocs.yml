@@ -87,6 +87,7 @@ nav:
           - how-to/add-cloud-machines.md
       - Store data:
           - how-to/create-a-database.md
+          - how-to/replicate-a-database.md
           - how-to/register-an-existing-database.md
           - how-to/bind-a-resource.md
           - how-to/serve-models.md

@@ -21,10 +21,10 @@ from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
 from activities.startup.release_steps import ReleaseRunner
 from iarnet.data.volumes.saved_files import FileSaver, SaveResult, delete_saved_files
-from iarnet.errors import IarnetError, InstanceExited, NotReady, StaleEpoch
+from iarnet.errors import Conflict, IarnetError, InstanceExited, NotFound, NotReady, StaleEpoch
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
-from iarnet.models.instance import Instance, InstanceSpec, PortBinding
+from iarnet.models.instance import ExecResult, Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.traffic import PENDING_ADDRESS, Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
@@ -35,8 +35,10 @@ from iarnet.providers.capabilities import (
     deliver_image,
     get_port_inspection,
     require_app_networks,
+    require_exec,
     require_host_ports,
 )
+from iarnet.providers.exec_result import collect_exec_result
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.job_containers import stop_job_runs
@@ -180,6 +182,34 @@ class InstanceActivities:
             except IarnetError as error:
                 await attach_failure_logs(error, provider, spec)
                 raise
+
+    @activity.defn
+    async def run_member_command(self, op_input: OperationInput) -> None:
+        """Run the operation's command in a member of a quorum. All of them can be repeated.
+
+        Raises:
+            NotReady: The command has failed, or the member does not run.
+        """
+        operation, app = op_input.operation, op_input.app
+        provider = self._providers.get(operation.provider_id)
+        async with auto_heartbeat():
+            await self._check_epoch(op_input)
+            try:
+                session = await require_exec(provider).execute(operation.instance, operation.command)
+                result = await collect_exec_result(session)
+            except (NotFound, Conflict):
+                if operation.kind == "step-down":
+                    return
+                result = ExecResult(exit_code=1, output=f"{operation.component} does not run.")
+        if result.exit_code:
+            reason = (result.output.strip().splitlines() or [f"It exited with status {result.exit_code}."])[-1]
+            raise NotReady(
+                f"`{' '.join(operation.command)}` failed in {operation.component}: {reason}",
+                where=operation.instance,
+                component=operation.component,
+                hint=f"Check the members with `iarnet status {app}` and `iarnet logs {app}`. To change a database "
+                f"that cannot stay writable meanwhile, stop it first with `iarnet apps stop {app}`.",
+            )
 
     @activity.defn
     async def remove_instance(self, op_input: OperationInput) -> str | None:

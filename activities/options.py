@@ -106,6 +106,8 @@ REMOVE_INSTANCE_OPTIONS = _options(120 + MAX_DRAIN_TIMEOUT_S + MAX_STOP_GRACE_PE
 BATCH_OPTIONS = _options(3600, 1)
 # A volume may hold terabytes. A stalled transfer ends by itself.
 COPY_VOLUMES_OPTIONS = _options(7 * 86400, _MAX_CRASHES)
+# A new member copies the whole database. Its commands end by themselves once it makes no progress.
+MEMBER_COMMAND_OPTIONS = _options(7 * 86400, _MAX_CRASHES)
 # The workflow repeats a failed analysis itself.
 ANALYZE_ROLLOUT_OPTIONS = _options(30, 3)
 RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)

@@ -24,6 +24,7 @@ from iarnet.apps.prepare.image_pins import (
     require_deliverable_updates,
 )
 from iarnet.apps.prepare.images import check_admission, check_image_access, plan_builds
+from iarnet.apps.prepare.members import MembershipPlanner
 from iarnet.apps.prepare.network_plan import NetworkPlan, NetworkPlanner
 from iarnet.apps.prepare.placement import PlacementResult
 from iarnet.apps.prepare.provider_selection import ProviderSelector
@@ -63,6 +64,7 @@ from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 from iarnet.planning.image_pulls import add_image_pull_operations
 from iarnet.planning.irreversible_effects import find_irreversible_effects, find_unremovable_instances
+from iarnet.planning.member_order import Membership, delay_handover, order_members
 from iarnet.planning.moves import require_reachable_pins
 from iarnet.planning.operation_batches import group_into_batches
 from iarnet.planning.plan_notes import (
@@ -129,6 +131,7 @@ class PlanningActivities:
         self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
         self._selector = ProviderSelector(store, providers, node, images, contexts or PlacementContexts(store, node))
+        self._members = MembershipPlanner(store, providers)
         self._images = images
         self._clock = clock
         self._store = store
@@ -301,10 +304,13 @@ class PlanningActivities:
         """Plan a deployment, and plan it again with more volumes if it would leave data behind."""
 
         async def plan_target(target: TargetRevision, filled: Collection[str]) -> tuple[TargetRevision, Plan]:
+            membership = await self._members.plan(prepare, target.revision, snapshot)
             placed = await self._selector.place(prepare, target.revision, snapshot, rollouts)
             if _moves_instance_name(target.revision, placed.placement, snapshot):
                 target = await self._revisions.renumber_target(target)
-            return target, await self._plan_deployment(prepare, target, placed, snapshot, rollouts, filled)
+            return target, await self._plan_deployment(
+                prepare, target, placed, snapshot, rollouts, filled, membership
+            )
 
         target, plan = await plan_target(target, prepare.request.restore_files)
         carried = await find_carried_data(
@@ -339,6 +345,7 @@ class PlanningActivities:
         snapshot: AppStateSnapshot,
         rollouts: RolloutPlanner,
         filled: Collection[str],
+        membership: Membership | None,
     ) -> Plan:
         """Plan without reserving capacity. The volumes of the components `filled` get their old instances' files."""
         revision, request = target.revision, prepare.request
@@ -363,8 +370,10 @@ class PlanningActivities:
         operations = _skip_completed_jobs(prepare, revision, snapshot, operations)
         rollout_notes = rollouts.draft(revision, operations, kept, self._clock())
         operations, kept = operations + staging.operations, kept + staging.kept
+        operations = order_members(operations, kept, membership) if membership else operations
         operations = await self._add_image_operations(prepare, target, placed, snapshot, operations)
         operations = network.add_operations(operations, kept, reroutes=staging.is_new)
+        operations = delay_handover(operations, membership) if membership else operations
         # An application that was recreated from a backup has a revision that has never run.
         tested = snapshot.previous if snapshot.last_successful_epoch else None
         operations = add_setup_hints(add_release_steps(operations, revision, steps), revision)
@@ -387,6 +396,7 @@ class PlanningActivities:
                 *describe_skipped_jobs(revision, operations),
                 *describe_image_updates(snapshot.previous, revision),
                 *placed.notes,
+                *(membership.notes if membership else ()),
                 *network.notes,
                 *rollout_notes,
                 *_describe_consequences(request, target, placed, snapshot, operations),
@@ -547,10 +557,14 @@ def _describe_consequences(
         *describe_unmatched_bindings(revision),
         *privilege_notes(revision.components),
         *describe_clamped_values(revision.components),
-        *downtime_notes(operations, clusters),
+        *(() if _involves_members(revision, snapshot) else downtime_notes(operations, clusters)),
         *port_handover_notes(operations),
         *unremovable_instance_notes(in_scope, snapshot.unreachable),
     )
+
+
+def _involves_members(revision: Revision, snapshot: AppStateSnapshot) -> bool:
+    return bool(revision.members or (snapshot.previous and snapshot.previous.members))
 
 
 def _awaits_settings(prepare: PrepareChangeInput, settings: SettingsPlan) -> bool:

@@ -40,7 +40,7 @@ class ResourceActivities:
     async def plan_resource(self, request: DeployResourceRequest) -> ResourceDeployment:
         """Validate changed settings, and return how to apply them. Raises `Conflict` for a new major version."""
         name = request.resource
-        plan = await plan_deployment(self._store, self._catalog, name, request.settings)
+        plan = await plan_deployment(self._store, self._catalog, name, request.settings, force=request.force)
         if plan.upgrade:
             hint = f"Run `iarnet resources set {name}`, which makes one."
             raise Conflict(f"A new major version of {name} needs a backup.", where=name, hint=hint)
@@ -50,7 +50,7 @@ class ResourceActivities:
     async def plan_resource_upgrade(self, request: DeployResourceRequest) -> ResourceDeployment:
         """Validate changed settings, and return how to apply them. Raises `Conflict` unless they are an upgrade."""
         name = request.resource
-        plan = await plan_deployment(self._store, self._catalog, name, request.settings)
+        plan = await plan_deployment(self._store, self._catalog, name, request.settings, force=request.force)
         if not plan.upgrade:
             hint = f"Run `iarnet resources set {name}` again."
             raise Conflict("The major version does not change.", where=name, hint=hint)

@@ -17,6 +17,7 @@ from iarnet.data.resources.external import (
     require_resource_url,
     store_password,
 )
+from iarnet.data.resources.members import check_new_members
 from iarnet.data.resources.monitor import ResourceMonitor
 from iarnet.errors import ChangeInProgress, Conflict, InvalidInput, QuotaExceeded
 from iarnet.models.access import Action, Resource
@@ -44,6 +45,7 @@ class ResourceOperations:
             InvalidUrl: The URL is malformed, or has a forbidden address.
             AlreadyExists: The name is taken.
             QuotaExceeded: The project's quota does not admit it.
+            InsufficientCapacity: There are too few machines for its replicas.
         """
         context = self.context
         resource = build_resource(
@@ -66,6 +68,7 @@ class ResourceOperations:
             self._authorize("task.run", resource)
             return await self._describe(await hold_capacity(self._tasks, resource, self._take_from))
         self._authorize_plugin(resource)
+        await check_new_members(context.store, context.resource_catalog.types[body.type], resource)
         await create_resource(context.store, resource, reuse_data=body.reuse_data, take_from=self._take_from)
         request = DeployResourceRequest(resource=body.id)
         try:
@@ -83,8 +86,9 @@ class ResourceOperations:
         if resource.preparation:
             hint = f"Wait until it is ready, or remove it with `iarnet models rm {name}`."
             raise Conflict(f"The model server {name} is still starting.", where=name, hint=hint)
-        plan = await plan_deployment(self.context.store, self.context.resource_catalog, name, body.config)
-        request = DeployResourceRequest(resource=name, settings=body.config)
+        store, catalog = self.context.store, self.context.resource_catalog
+        plan = await plan_deployment(store, catalog, name, body.config, force=body.force)
+        request = DeployResourceRequest(resource=name, settings=body.config, force=body.force)
         kind = "UpgradeResource" if plan.upgrade else "DeployResource"
         run = await self.starter.start_locked(kind, request, name, "deploy")
         return await self._describe(resource, run)

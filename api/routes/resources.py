@@ -138,7 +138,7 @@ async def reveal_credentials(resource: _ResourceName, context: ContextDep) -> Re
     operation_id="updateManagedResource",
     summary="Change a resource's settings",
     status_code=202,
-    responses=error_responses(*_CHANGE_ERRORS),
+    responses=error_responses(*_CHANGE_ERRORS, InsufficientCapacity),
     dependencies=[require("resource.configure", "resource")],
 )
 async def update_resource(

@@ -43,11 +43,16 @@ class CreateResourceBody(Value):
 
 
 class UpdateResourceBody(Value):
-    """The settings to change. Without any, the resource is deployed again with its current ones."""
+    """The settings to change. Without any, the resource is deployed again with its current ones.
+
+    `force` continues without the data on unreachable providers. Lost members are then replaced at once. With
+    `replicas` set to 1, a surviving member takes over even without a majority, and may lack the latest commits.
+    """
 
     model_config = ConfigDict(json_schema_extra={"examples": [{"config": {"memory": "2Gi"}}]})
 
     config: _Config = {}
+    force: bool = False
 
 
 class ManagedResourceView(Value):

@@ -277,7 +277,7 @@ def build_app_view(records: AppRecords) -> AppView:
         status=_status(records.app, own),
         type=_APP_TYPES[main.kind] if main else None,
         last_deployed_at=records.last_deployed_at,
-        git=records.app.git.model_copy(update={"declaration": ""}),
+        git=records.app.git.model_copy(update={"declaration": "", "files": ()}),
         components=components,
         edges=source.edges if source else (),
         addresses={c.name: c.addresses[0] for c in components if c.addresses},

@@ -116,6 +116,11 @@ class Revision(Value):
     witnesses: tuple[Witness, ...] = Field(default=(), exclude_if=lambda witnesses: not witnesses)
     created_at: Timestamp
 
+    @property
+    def members(self) -> tuple[Component, ...]:
+        """The components that are members of a quorum. Only a replicated resource has any."""
+        return tuple(component for component in self.components if component.quorum)
+
     def get_tree(self, component: str) -> str:
         """Return the Git tree that a component is built from."""
         return self.skipped_components.get(component, self.tree)

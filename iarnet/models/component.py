@@ -298,15 +298,19 @@ class QuorumMember(Value):
     at a time. Each command runs in a member's instance, and exits with a nonzero status and a reason if it fails.
 
     Attributes:
-        wait: Succeeds once the cluster accepts writes and all members are current.
+        status: Prints a `ReplicationStatus` as JSON.
+        wait: Succeeds once the cluster accepts writes and all members are current, or those appended to it.
         step_down: Succeeds once the others can continue without this member.
         leave: Like `step_down`, and then removes this member from the cluster permanently.
+        promote: Makes this member the primary.
     """
 
     group: ComponentName
+    status: tuple[str, ...]
     wait: tuple[str, ...]
     step_down: tuple[str, ...]
     leave: tuple[str, ...]
+    promote: tuple[str, ...]
 
 
 class Component(Value):

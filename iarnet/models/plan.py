@@ -35,7 +35,9 @@ ChangeCause = Literal[
     "configure",
     "rollout",
 ]
-OperationKind = Literal["build", "pull", "serve", "deploy", "ready", "commit", "remove", "release"]
+OperationKind = Literal[
+    "build", "pull", "serve", "deploy", "ready", "exec", "commit", "step-down", "remove", "release"
+]
 
 
 PortDiscovery = Literal["brief", "full"]
@@ -54,6 +56,8 @@ class Operation(Value):
     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
       whether the instance opens a port.
+    - `exec` runs `command` in a member of a quorum, and fails if that does. `step-down` does the same before the
+      member is removed, unless it no longer runs.
     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
     - `remove` saves the files of an instance and removes it. With `hold`, its requests wait for the replacement.
     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
@@ -69,6 +73,7 @@ class Operation(Value):
     build: BuildRequest | None = None
     image: str = ""
     image_pin: ImagePin | None = None
+    command: tuple[str, ...] = Field(default=(), exclude_if=lambda command: not command)
     until: DependencyCondition = "healthy"
     serves: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()

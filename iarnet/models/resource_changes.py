@@ -8,10 +8,14 @@ from iarnet.models.workflow_io import ChangeRequest
 
 
 class DeployResourceRequest(WorkflowRequest):
-    """Input of `DeployResource` and `UpgradeResource`. `settings` holds only those that change."""
+    """Input of `DeployResource` and `UpgradeResource`. `settings` holds only those that change.
+
+    `force` continues without the data on unreachable providers.
+    """
 
     resource: AppName
     settings: ResourceConfig = {}
+    force: bool = False
 
 
 class DeleteResourceRequest(WorkflowRequest):

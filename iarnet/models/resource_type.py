@@ -152,8 +152,8 @@ class ReplicationTemplate(Value):
         check_port: The port of `primary_path` and `replica_path`, which answer 200 in a member with that role.
         read_port: The port of the resource's address that leads to the replicas.
         status: Prints a `ReplicationStatus` as JSON, also without a quorum.
-        wait: Waits until writes are accepted and every member is current. It gives up after 10 minutes without
-            progress.
+        wait: Waits until writes are accepted and every member is current, or those whose names are appended. It
+            gives up after 10 minutes without progress.
         step_down: Prepares this member to stop while the others go on, with a switchover if it is the primary.
         leave: Steps down, and then gives up this member's vote permanently.
         promote: Switches over to this member.

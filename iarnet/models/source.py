@@ -22,6 +22,8 @@ class GitSource(Value):
     credential: str | None = None
     subdir: str = ""
     declaration: SkipJsonSchema[str] = Field(default="", repr=False, exclude_if=lambda text: not text)
+    # The path and the content of each further file of a generated source.
+    files: SkipJsonSchema[tuple[tuple[str, str], ...]] = Field(default=(), repr=False, exclude_if=lambda all: not all)
 
     @property
     def is_upload(self) -> bool:

@@ -35,8 +35,11 @@ async def load_failure_points(
     states = {state.info.id: state for state in await store.providers.list_states()}
     peers = {peer.info.id: peer for peer in await store.peers.list_peers(node)}
     entry = next((each for each in await store.controls.list(revision.app) if each.role == "controller"), None)
+    bound = {each.binding.resource for each in revision.bindings if not each.binding.model}
+    apps = [app for app in await store.apps.list() if app.name in bound] if bound else []
+    replicated = [a.name for a in apps if (own := await store.revisions.get(a.name, a.revision)) and own.members]
     return [
-        *list_component_failure_points(revision, _group_by_machine(locations, states)),
+        *list_component_failure_points(revision, _group_by_machine(locations, states), replicated),
         *list_model_failure_points(revision.list_models(), replicas),
         *_explain_control(revision, entry, peers, node),
     ]
@@ -101,7 +104,8 @@ def _group_by_machine(
 def _explain_control(
     revision: Revision, entry: ControlEntry | None, peers: Mapping[str, Peer], node: str
 ) -> Iterator[Problem]:
-    app, deploy = revision.app, f"`iarnet deploy {revision.app} --no-fetch`"
+    app = revision.app
+    deploy = f"`iarnet resources set {app}`" if revision.members else f"`iarnet deploy {app} --no-fetch`"
     if not revision.witnesses:
         remedy = f"Form a network of three nodes, two of them admin nodes, and run {deploy}."
         yield build_failure_point("", f"Only {node} can control {app}, because it has no witnesses.", remedy)

@@ -19,9 +19,10 @@ async def load_waiting_components(store: Store, app: str, revision_number: int) 
     active = {state.info.id for state in states if state.status == "active"}
     existing = {i.component for i in instances if i.state not in ("lost", "removed")}
     is_stranded = any(i.provider_id not in active or i.component not in existing for i in instances)
+    volumes = await store.volumes.list(app)
+    is_stranded |= bool(instances) and any(each.provider_id not in active for each in volumes)
     if not is_stranded or (revision := await store.revisions.get(app, revision_number)) is None:
         return []
-    volumes = await store.volumes.list(app)
     waiting = select_waiting_components(revision, instances, volumes, states)
     takeover = await load_takeover(store, app, existing | {each.component for each in waiting})
     return [*waiting, *(takeover.find_waiting(revision, instances, volumes) if takeover else ())]
@@ -45,9 +46,12 @@ async def load_takeover(store: Store, app: str, existing: Collection[str]) -> Ta
 def select_waiting_components(
     revision: Revision, instances: list[Instance], volumes: list[VolumeRecord], states: Collection[ProviderState]
 ) -> list[WaitingComponent]:
-    """Return the components of a revision that have instances and wait for a provider."""
+    """Return the components of a revision that have instances and wait for a provider.
+
+    A member needs none, because the others start without it.
+    """
     active = {state.info.id for state in states if state.status == "active"}
     revoked = {state.info.id for state in states if state.info.is_revoked}
     stranded = {instance.component for instance in instances if instance.provider_id not in active}
     waiting = find_waiting_components(revision, instances, volumes, active, revoked=revoked)
-    return [each for each in waiting if each.component in stranded]
+    return [each for each in waiting if each.component in stranded or (each.is_member and instances)]

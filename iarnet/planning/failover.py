@@ -19,7 +19,7 @@ class WaitingComponent:
     """A component that waits for a provider: for its `volume` or, without one, for its `instance` to stop.
 
     With `node`, it is missing from the provider instead, and waits until that node shows whether it runs there.
-    With `is_revoked`, the provider will not return.
+    With `is_revoked`, the provider will not return. With `is_member`, it belongs to a replicated resource.
     """
 
     app: str
@@ -29,10 +29,16 @@ class WaitingComponent:
     instance: str = ""
     node: str = ""
     is_revoked: bool = False
+    is_member: bool = False
 
     @property
     def description(self) -> str:
         """A phrase that says what the component waits for, and how to stop waiting."""
+        if self.is_member:
+            return (
+                f"{self.component} is on unreachable provider {self.provider_id}; it rejoins when that returns, or "
+                "is replaced on a spare machine after `replace_after` if the others have a primary"
+            )
         if self.node:
             return (
                 f"{self.component} waits for unreachable node {self.node}, where the previous controller may have "
@@ -69,6 +75,15 @@ class WaitingComponent:
 
     def to_error(self) -> Conflict:
         """Return the error for a change that cannot proceed without the component."""
+        if self.is_member:
+            return VolumeUnavailable(
+                f"The change needs {self.component}, whose provider {self.provider_id} is unavailable.",
+                where=self.provider_id,
+                component=self.component,
+                hint=f"Restore {self.provider_id}. If a majority is lost for good, run `iarnet resources set "
+                f"{self.app} --replicas 1 --force`, which continues from a surviving member and may lose the latest "
+                "commits.",
+            )
         if self.node:
             return StopUnconfirmed(
                 f"{self.component} must not run twice, and the previous controller may have started it on node "
@@ -133,7 +148,8 @@ def find_waiting_components(
             waiting.append(
                 WaitingComponent(revision.app, component.name, instance.provider_id, instance=instance.name)
             )
-    return [replace(each, is_revoked=each.provider_id in revoked) for each in waiting]
+    members = {each.name for each in (previous or revision).members}
+    return [replace(w, is_revoked=w.provider_id in revoked, is_member=w.component in members) for w in waiting]
 
 
 @dataclass(frozen=True)

@@ -58,16 +58,20 @@ def select_witnesses(app: str, members: Sequence[Peer], current: Sequence[Witnes
     return tuple(sorted([*kept, *added, *gone][: max(MIN_WITNESSES, len(kept))], key=lambda each: each.name))
 
 
-def list_component_failure_points(revision: Revision, machines: Mapping[str, Collection[str]]) -> list[Problem]:
+def list_component_failure_points(
+    revision: Revision, machines: Mapping[str, Collection[str]], replicated: Collection[str] = ()
+) -> list[Problem]:
     """Return the components and resources that one machine takes with it.
 
     Args:
         revision: A revision with `high_availability`.
         machines: By component, the ID of one provider on each machine that runs it.
+        replicated: The names of the bound resources that have members.
     """
     single = ((c, min(machines[c.name])) for c in revision.components if len(machines.get(c.name, ())) == 1)
     found = [each for component, where in single for each in _explain_component(revision.app, component, where)]
-    for resource in sorted({each.binding.resource for each in revision.bindings if not each.binding.model}):
+    bound = {each.binding.resource for each in revision.bindings if not each.binding.model}
+    for resource in sorted(bound - {*replicated}):
         message = f"The resource {resource} is not replicated."
         found.append(build_failure_point("", message, f"Check its backups with `iarnet backups ls {resource}`."))
     return found
@@ -106,7 +110,7 @@ def _require_enough_nodes(app: str, candidates: Sequence[Peer]) -> None:
 def _explain_component(app: str, component: Component, where: str) -> Iterator[Problem]:
     name = component.name
     is_pinned = component.placement is not None and len(component.placement.providers) == 1
-    if component.kind == "job":
+    if component.kind == "job" or component.quorum:
         return
     if _is_bound_to_machine(component) and not component.singleton:
         message = f"{name} keeps its data only on {where}."

@@ -16,6 +16,7 @@ from iarnet.models.task_volumes import build_mounted_error
 from iarnet.models.volume import VolumeRecord, build_volume_key
 from iarnet.models.volume_helper import HelperVolume
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, is_volume_of
+from iarnet.planning.members import find_member_obstacles
 
 _MOVABLE_STATUSES = ("running", "degraded")
 
@@ -51,6 +52,12 @@ class MoveState:
         found = (find_data_locations(c, self.volumes, self.instances, self.active) for c in components)
         return {record.provider_id for locations in found for record in locations.values()}
 
+    def find_member_obstacles(self, name: str) -> dict[str, str]:
+        """Return why each provider that cannot take the member `name` of a replicated resource cannot."""
+        members = (each for each in (self.revision.members if self.revision else ()) if each.name != name)
+        others = {each.name: id for each in members for id in self.list_data_providers([each])}
+        return find_member_obstacles([each.info for each in self.states.values()], others)
+
 
 def plan_move(request: MoveRequest, state: MoveState, *, is_accepted: bool = False) -> MovePlan:
     """Return the plan of a move. Whether the target can run the components is left to placement.
@@ -69,6 +76,7 @@ def plan_move(request: MoveRequest, state: MoveState, *, is_accepted: bool = Fal
     components = _select_components(request, state.revision)
     names = tuple(component.name for component in components)
     _require_target(target, state, may_be_unreachable=is_accepted)
+    _require_own_machine(components, target, state)
     holders = state.list_data_providers(components) - {target}
     sources = holders or {i.provider_id for i in state.instances if i.component in names} - {target}
     if not sources:
@@ -153,8 +161,8 @@ def split_plan(plan: Plan, components: Collection[str]) -> tuple[Plan, Plan, Pla
     """Split a plan around the final copy of the components' volumes.
 
     Returns:
-        What can be done while they still run; their removal, which holds their requests; and the rest, which
-        repeats the removal in order to withdraw their endpoints.
+        What can be done while they still run; their removal, which holds their requests and before which a member
+        steps down; and the rest, which repeats the removal in order to withdraw their endpoints.
     """
     early: dict[str, Operation] = {}
     for op in plan.operations:
@@ -163,9 +171,11 @@ def split_plan(plan: Plan, components: Collection[str]) -> tuple[Plan, Plan, Pla
             early[op.id] = op
     stop = {"hold": True, "reason": "stopped for the final copy"}
     stops = [
-        op.model_copy(update=stop) for op in plan.operations if op.kind == "remove" and op.component in components
+        op.model_copy(update=stop) if op.kind == "remove" else op
+        for op in plan.operations
+        if op.kind in ("step-down", "remove") and op.component in components
     ]
-    rest = [op for op in plan.operations if op.id not in early]
+    rest = [op for op in plan.operations if op.id not in early and not (op.kind == "step-down" and op in stops)]
     return _select(plan, [*early.values()]), _select(plan, stops), _select(plan, rest, keep_batches=True)
 
 
@@ -197,6 +207,18 @@ def _require_target(target: str, state: MoveState, *, may_be_unreachable: bool) 
     if found.is_cordoned:
         hint = f"Run `iarnet providers uncordon {target}`, or choose another provider."
         raise Conflict(f"Provider {target} is cordoned.", where="to", hint=hint)
+
+
+def _require_own_machine(components: Sequence[Component], target: str, state: MoveState) -> None:
+    if not (state.revision and state.revision.members):
+        return
+    app, name = state.app.name, components[0].name
+    if len(components) > 1 or not components[0].quorum:
+        hint = f"Name one of {', '.join(each.name for each in state.revision.members)}."
+        raise Conflict(f"The members of {app} move one at a time, each to its own machine.", where=app, hint=hint)
+    if obstacle := state.find_member_obstacles(name).get(target):
+        hint = "Choose a Docker engine or a peer on a machine without another member."
+        raise Conflict(f"{name} cannot move to {target}: {obstacle}.", where="to", hint=hint)
 
 
 def _require_no_shared_mounts(names: Collection[str], state: MoveState) -> None:

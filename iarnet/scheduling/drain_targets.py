@@ -95,6 +95,8 @@ class DrainPlanner:
         for info in (each.info for each in candidates if anchors.keys() <= {each.info.id}):
             if problem := describe_unmet(sole, info):
                 obstacles[info.id] = f"{names[0]} {problem}"
+        if is_member := bool(state.revision and state.revision.members):
+            obstacles |= state.find_member_obstacles(names[0])
         ranking = rank_providers(
             demands,
             candidates,
@@ -106,6 +108,13 @@ class DrainPlanner:
             return ranking.eligible
         closest = ranking.closest_rejections[:_EXPLAINED_PROVIDERS]
         reasons = "; ".join(f"{each.provider_id}: {each.reason.rstrip('.')}" for each in closest)
+        if is_member:
+            raise InsufficientCapacity(
+                f"There is no spare machine for {names[0]}, which needs one of its own: {reasons or 'none exists'}.",
+                where=app,
+                hint="Add a machine, and drain again. For brief maintenance, none is needed: the other members take "
+                "over, and this one rejoins.",
+            )
         raise InsufficientCapacity(
             f"No provider can take {', '.join(names)}: {reasons or 'there is no other that the same node reaches'}.",
             where=app,

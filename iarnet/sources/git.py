@@ -129,7 +129,7 @@ class GitSourceStore:
     async def resolve(self, git: GitSource) -> str:
         """Resolve the ref to a commit. A branch wins over a tag of the same name; a full SHA is used as is."""
         if git.declaration:
-            return compute_declaration_commit(git.declaration)
+            return compute_declaration_commit(git)
         if git.is_upload and is_full_sha(git.ref):
             return git.ref.lower()
         _require_repository(git)
@@ -153,7 +153,7 @@ class GitSourceStore:
             if is_fetched and (cached := self._source_cache.get((app, git, commit))):
                 return cached
             if not is_fetched and git.declaration:
-                await self._write_declaration(repository, git.declaration, commit)
+                await self._write_declaration(repository, git, commit)
             elif not is_fetched and git.is_upload and self._uploads:
                 await self._write_upload(self._uploads, app, commit)
             elif not is_fetched:
@@ -305,9 +305,9 @@ class GitSourceStore:
     async def _init(self, repository: Path) -> None:
         await self._git("init", "-q", "--bare", "--template=", "--initial-branch=main", "--", str(repository))
 
-    async def _write_declaration(self, repository: Path, declaration: str, commit: str) -> None:
+    async def _write_declaration(self, repository: Path, git: GitSource, commit: str) -> None:
         await self._init(repository)
-        await asyncio.to_thread(self._add_objects, repository, build_declaration_objects(declaration))
+        await asyncio.to_thread(self._add_objects, repository, build_declaration_objects(git))
         await self._git("update-ref", f"refs/iarnet/{commit}", commit, repository=repository)
 
     async def _write_upload(self, uploads: UploadRepository, app: str, commit: str) -> None:

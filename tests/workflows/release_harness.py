@@ -93,6 +93,7 @@ class ReleaseHarness:
         self.provider = MemoryProvider(
             "memory", home=NODE, owner=NODE, faults=self._fault, pause=self._step, clock=clock
         )
+        self.builder = UnavailableImageBuilder()
         self.gateways: Gateways = NoopGateways()
         self.placement: dict[str, PlacementConstraints] = {}
         self._client = client
@@ -194,7 +195,7 @@ class ReleaseHarness:
             store,
             sources,
             self.secrets,
-            lambda *_: "",
+            self.builder.image_name_for,
             apply_overrides,
             clock,
             BuiltInAnalyzer(sources, analyze),
@@ -235,6 +236,7 @@ class ReleaseHarness:
                 instances.pull_image,
                 instances.deploy_instance,
                 instances.await_instance,
+                instances.run_member_command,
                 instances.remove_instance,
                 instances.release_provider,
                 healing.restart_instance,
@@ -243,7 +245,7 @@ class ReleaseHarness:
                 BatchActivities(instances, self.secrets).execute_batch,
             ],
             watches=[watches.follow_provider],
-            builds=[BuildActivities(store, UnavailableImageBuilder(), self.secrets).build_image],
+            builds=[BuildActivities(store, self.builder, self.secrets).build_image],
         )
 
 

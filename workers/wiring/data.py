@@ -22,6 +22,7 @@ from iarnet.data.backups.restorer import Restorer
 from iarnet.data.backups.scanner import TargetScanner
 from iarnet.data.backups.snapshots import Snapshotter
 from iarnet.data.backups.writer import BackupWriter
+from iarnet.data.resources.members import MemberReplacer
 from iarnet.data.resources.monitor import ResourceMonitor
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.moves import VolumeMover
@@ -127,6 +128,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
                 create_backup_schedule_controller(store, node.client, is_nightly=settings.backups.nightly),
                 janitor.controller,
                 scanner.controller,
+                MemberReplacer(store, providers, catalog, node.watches.changes.converge, clock).controller,
                 create_purge_controller(janitor, node.client, name),
             ],
             "api": [monitor.create_controller(settings.resources.check_interval_s)],

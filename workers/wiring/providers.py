@@ -57,6 +57,7 @@ def wire_providers(node: NodeAdapters) -> Wiring:
             instances.pull_image,
             instances.deploy_instance,
             instances.await_instance,
+            instances.run_member_command,
             instances.remove_instance,
             instances.release_provider,
             BatchActivities(instances, node.secrets).execute_batch,

@@ -15,6 +15,7 @@ from activities.instances import InstanceActivities
 from activities.options import (
     BUILD_OPTIONS,
     DEPLOY_OPTIONS,
+    MEMBER_COMMAND_OPTIONS,
     REMOVE_INSTANCE_OPTIONS,
     REMOVE_OPTIONS,
     ActivityOptions,
@@ -25,6 +26,7 @@ from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
 from iarnet.models.deployment import ComponentPhase, DeploymentFailure, OperationState
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation, Plan
+from iarnet.planning.member_order import PROMOTE_OPERATION_ID
 from workflows.change.batch import MAX_SUMMARY_LENGTH, run_operation_batch
 from workflows.runtime.activity_calls import execute_on_node
 
@@ -38,7 +40,9 @@ _START_PHASES: dict[str, ComponentPhase] = {
     "serve": "starting",
     "deploy": "starting",
     "ready": "starting",
+    "exec": "starting",
     "commit": "starting",
+    "step-down": "removing",
     "remove": "removing",
     "release": "removing",
 }
@@ -167,7 +171,7 @@ class PlanExecutor:
     def _mark_started(self, operation: Operation, time: datetime | None = None) -> None:
         self._on_state(operation, "running", time or workflow.now())
         self.started.add(operation.id)
-        if operation.instance:
+        if operation.instance and not operation.command:  # a member that dies during a command is restarted
             self._held.add(operation.instance)
         self._states[operation.id] = "started"
         self._on_phase(operation, _START_PHASES[operation.kind])
@@ -217,6 +221,8 @@ _ACTIVITIES: dict[str, tuple[Any, ActivityOptions]] = {
     "serve": (InstanceActivities.serve_app, REMOVE_OPTIONS),
     "deploy": (InstanceActivities.deploy_instance, DEPLOY_OPTIONS),
     "ready": (InstanceActivities.await_instance, DEPLOY_OPTIONS),
+    "exec": (InstanceActivities.run_member_command, MEMBER_COMMAND_OPTIONS),
+    "step-down": (InstanceActivities.run_member_command, MEMBER_COMMAND_OPTIONS),
     "remove": (InstanceActivities.remove_instance, REMOVE_INSTANCE_OPTIONS),
     "release": (InstanceActivities.release_provider, REMOVE_OPTIONS),
 }
@@ -231,7 +237,7 @@ def _final_state(error: BaseException | None) -> OperationState:
 def _final_phase(operation: Operation) -> ComponentPhase:
     if operation.kind in ("remove", "release"):
         return "removed"
-    if operation.kind in ("build", "pull"):
+    if operation.kind in ("build", "pull", "step-down") or operation.id == PROMOTE_OPERATION_ID:
         return "waiting"
     return "completed" if operation.until == "completed" else "healthy"
 

@@ -28,14 +28,15 @@ class AvailabilityResolver:
         """Return the revision with the replicas and witnesses that it needs. `analysis` has the overrides applied.
 
         Raises:
-            InsufficientCapacity: The network has too few nodes. A restore goes ahead on those that it has.
+            InsufficientCapacity: The network has too few nodes. A restore and a replicated resource go ahead on
+                those that it has.
         """
-        if not await self._is_requested(app, revision):
+        if not revision.members and not await self._is_requested(app, revision):
             return revision
         try:
             witnesses = select_witnesses(app.name, self._list_members(), previous.witnesses if previous else ())
         except InsufficientCapacity:
-            if not is_restore:
+            if not (is_restore or revision.members):
                 raise
             return revision.model_copy(update={"high_availability": True})
         facts = {each.fact for each in analysis.evidence}

@@ -123,7 +123,8 @@ def assign_build_nonces(
 def list_recreated_components(revision: Revision, request: ChangeRequest) -> tuple[str, ...]:
     """Return the components whose instances a request replaces even if they are unchanged."""
     if not request.force_recreate:
-        return request.restart
+        members = (c.name for c in revision.members if c.quorum and c.quorum.group in request.restart)
+        return tuple(dict.fromkeys((*request.restart, *members)))
     return tuple(c.name for c in revision.components if c.kind != "job" and _is_selected(c, request))
 
 

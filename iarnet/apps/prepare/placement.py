@@ -25,6 +25,7 @@ from iarnet.scheduling.placement.affinity import add_workloads, list_component_n
 from iarnet.scheduling.placement.capabilities import describe_unmet
 from iarnet.scheduling.placement.devices import release_instance_devices
 from iarnet.scheduling.placement.filters import without_cordon
+from iarnet.scheduling.placement.members import pin_members
 from iarnet.scheduling.placement.scheduler import (
     list_unspread_demands,
     place_components,
@@ -102,7 +103,7 @@ class RevisionPlacer:
         if not waiting or self._request.force:
             placement, notes = self._place(names, ())
             return PlacementResult(placement, scope, (*notes, *map(_describe_forced_replacement, waiting)))
-        if blocking := next((each for each in waiting if not self._can_defer(each)), None):
+        if blocking := next((each for each in waiting if not self._can_defer(each, waiting)), None):
             raise blocking.to_error()
         deferred = {each.component for each in waiting}
         deferred |= self._list_dependent_jobs(deferred)
@@ -117,9 +118,15 @@ class RevisionPlacer:
             placement, covered - deferred, (*notes, *(WARNING_PREFIX + each.description for each in waiting))
         )
 
-    def _can_defer(self, waiting: WaitingComponent) -> bool:
-        """Check that the change does not affect the component, and that the others can reach it once it is back."""
+    def _can_defer(self, waiting: WaitingComponent, all_waiting: Sequence[WaitingComponent]) -> bool:
+        """Check that the change does not affect the component, and that the others can reach it once it is back.
+
+        A majority of members does without the others, which healing brings up to date when they return.
+        """
         snapshot, name = self._snapshot, waiting.component
+        members = {each.name for each in snapshot.previous.members} if snapshot.previous else set()
+        if name in members and 2 * len(all_waiting) < min(len(members), len(self._revision.members)):
+            return self._request.restart != (name,)
         state = snapshot.states.get(waiting.provider_id)
         return (
             state is not None
@@ -127,7 +134,7 @@ class RevisionPlacer:
             and snapshot.previous is not None
             and _describe_workload(snapshot.previous, name) == _describe_workload(self._revision, name)
             and name not in self._request.restart
-            and any(instance.component == name for instance in snapshot.actual)
+            and any(instance.component == name or name in members for instance in snapshot.actual)
         )
 
     def _list_dependent_jobs(self, waiting: set[str]) -> set[str]:
@@ -153,6 +160,7 @@ class RevisionPlacer:
         # A cordon keeps only other applications away. Otherwise any change would move this one.
         homes = self._list_anchors(()) | {instance.provider_id for instance in self._instances}
         states = [without_cordon(state) if state.info.id in homes else state for state in states]
+        demands |= self._pin_members(demands, states, names)
         anchors = {*self._list_anchors(names), *(each.provider_id for each in waiting)}
 
         def place(requirements: Sequence[Requirement]) -> Placement:
@@ -189,6 +197,20 @@ class RevisionPlacer:
                 f"{r.provider_id} refused {r.component or app}: {r.reason}" for r in self._request.refusals
             ),
         ]
+
+    def _pin_members(
+        self, demands: Mapping[str, PlacementDemand], states: Sequence[ProviderState], names: Collection[str]
+    ) -> dict[str, PlacementDemand]:
+        snapshot, members = self._snapshot, self._revision.members
+        others = {
+            each.name: record.provider_id
+            for each in members
+            if each.name not in names
+            for record in find_data_locations(each, snapshot.volumes, snapshot.actual, self._usable).values()
+        }
+        placed = [demands[each.name] for each in members if each.name in names]
+        pinned = pin_members(placed, states, self._build_context(names), self._revision.app, others) if placed else ()
+        return {demand.component: demand for demand in pinned}
 
     def _build_context(self, names: Collection[str]) -> PlacementContext:
         """Add the instances of the components outside `names`, which stay where they are."""

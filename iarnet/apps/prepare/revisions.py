@@ -16,6 +16,7 @@ from iarnet.apps.prepare.availability import AvailabilityResolver
 from iarnet.apps.prepare.carried_data import CarriedData
 from iarnet.apps.prepare.image_pins import ImagePinner, assign_build_nonces, list_recreated_components
 from iarnet.apps.prepare.keys import KeyResolver
+from iarnet.apps.prepare.members import MemberResolver
 from iarnet.apps.prepare.volumes import VolumeResolver
 from iarnet.data.bindings.revisions import apply_bindings, has_bindings, require_complete_deployment
 from iarnet.errors import BadRequest, Conflict, InvalidInput, MissingVariable, NotFound, NothingToRun, WrongPort
@@ -32,6 +33,7 @@ from iarnet.models.app import App, AppOverrides, Promotion, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest
+from iarnet.models.members import find_member_layout
 from iarnet.models.network import Peer
 from iarnet.models.plan import PortDiscovery
 from iarnet.models.resource_binding import ResourceBinding
@@ -115,6 +117,7 @@ class RevisionResolver:
         self._availability = AvailabilityResolver(store, sources, list_members)
         self._pinner = ImagePinner(tags)
         self._volumes = VolumeResolver(store, providers)
+        self._members = MemberResolver(store, providers)
         self._keys = KeyResolver(store, secrets, analyzer)
         self._analyzer = analyzer
         self._store = store
@@ -133,6 +136,10 @@ class RevisionResolver:
         `bindings`, by default the stored ones.
         """
         target = await self._resolve_requested(prepare, bindings)
+        if prepare.request.force and target.revision.members and not prepare.compensation:
+            renewed = await self._members.renew_volumes(target.revision, prepare.deployment.epoch)
+            if renewed != target.revision:
+                target = await self.renumber_target(replace(target, revision=renewed))
         if not prepare.compensation and (names := list_recreated_components(target.revision, prepare.request)):
             return await self._prepare_restart(target, names)
         return target
@@ -578,6 +585,11 @@ class RevisionResolver:
         revision = await self._keys.resolve(app, revision, analysis, previous, is_restore=is_restore)
         revision = apply_bindings(revision, bindings)
         revision = await self._volumes.assign_keys(revision, previous)
+        if source.git.declaration:
+            (server,), layout = revision.components, find_member_layout(source.git)
+            components = await self._members.resolve(app, server, layout, previous)
+            images = await self._image_names(app, source, components)
+            revision = revision.model_copy(update={"components": components, "images": images})
         return await self._availability.resolve(app, revision, overridden, previous, is_restore=is_restore)
 
     def _refuse_incomplete(

@@ -50,6 +50,8 @@ class VolumeResolver:
         """
         if current and (current.components, current.images) == (revision.components, revision.images):
             return ()
+        if revision.members or (current and current.members):  # `MemberResolver` has chosen the data to keep
+            return ()
         request = prepare.request
         changes = describe_volume_changes(revision.components, await self._load_history(revision, current))
         is_stored = request.revision is not None and (

@@ -12,6 +12,7 @@ from iarnet.data.configuration.writer import ConfigurationWriter
 from iarnet.data.resource_types.catalog import get_resource_type
 from iarnet.data.resource_types.templates import resolve_settings
 from iarnet.data.resources.changes import find_resource_app, plan_deployment
+from iarnet.data.resources.members import check_new_members
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, PrerequisiteMissing
 from iarnet.models.alert_rule import AlertRuleSpec
 from iarnet.models.app import App, Revision
@@ -182,3 +183,7 @@ class SettingsChecker:
                 raise Conflict("A file cannot start a major upgrade, which converts the data.", hint=hint)
         elif resource or await find_resource_app(store, name):
             raise AlreadyExists("The name is taken.", hint="Choose another name.")
+        else:
+            await check_new_members(
+                store, self.writer.catalog.types[spec.type], self.writer.build_resource(name, spec)
+            )

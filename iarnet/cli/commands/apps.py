@@ -46,7 +46,12 @@ from iarnet.models.quantity import format_size
 TRAFFIC_COLUMNS = ("requests", "errors", "mean", "p95")
 _STATUS_LOG_LINES = 8
 # `commit` would read as a Git commit, and `serve` does not say what is served.
-_OPERATION_LABELS = {"serve": "configure routes", "commit": "switch traffic"}
+_OPERATION_LABELS = {
+    "serve": "configure routes",
+    "commit": "switch traffic",
+    "exec": "check",
+    "step-down": "step down",
+}
 
 
 def import_app(

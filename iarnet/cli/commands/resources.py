@@ -20,6 +20,10 @@ _SettingsOption = Annotated[
     list[str] | None,
     typer.Option("--set", metavar="KEY=VALUE", help="A setting of the type, such as memory=1Gi. Repeatable."),
 ]
+_ReplicasOption = Annotated[
+    int | None,
+    typer.Option(metavar="N", help="Run 1, 3 or 5 copies, each on its own machine. Short for --set replicas=N."),
+]
 
 
 def list_resources(ctx: typer.Context) -> None:
@@ -101,6 +105,7 @@ def create_resource(
     name: ResourceArgument,
     *,
     settings: _SettingsOption = None,
+    replicas: _ReplicasOption = None,
     provider: Annotated[str | None, typer.Option(metavar="ID", help="Create it on this provider.")] = None,
     region: Annotated[str | None, typer.Option(metavar="NAME", help="Create it in this region.")] = None,
     pool: Annotated[str | None, typer.Option(metavar="NAME", help="Create it in this pool.")] = None,
@@ -117,7 +122,7 @@ def create_resource(
     body = {
         "id": validate_resource_name(name),
         "type": resource_type,
-        "config": _parse_settings(settings),
+        "config": _parse_settings(settings, replicas),
         "placement": {"provider": provider, "region": region, "pool": pool},
         "reuse_data": reuse_data,
     }
@@ -157,16 +162,23 @@ def register_resource(
 
 
 def update_resource(
-    ctx: typer.Context, name: ResourceArgument, settings: _SettingsOption = None, detach: DetachOption = False
+    ctx: typer.Context,
+    name: ResourceArgument,
+    *,
+    settings: _SettingsOption = None,
+    replicas: _ReplicasOption = None,
+    force: Annotated[
+        bool, typer.Option("--force", help="Continue without the data on unreachable machines. It may be newer.")
+    ] = False,
+    detach: DetachOption = False,
 ) -> None:
     """Change a resource's settings, or deploy it again.
 
     A backup precedes a new major version.
     """
     session = get_session(ctx)
-    accepted = session.client.patch(
-        "resources", validate_resource_name(name), body={"config": _parse_settings(settings)}
-    )
+    body = {"config": _parse_settings(settings, replicas), "force": force}
+    accepted = session.client.patch("resources", validate_resource_name(name), body=body)
     _report_deployment(session, accepted, detach=detach)
 
 
@@ -247,8 +259,11 @@ def _describe_setting(name: str, setting: schemas.Setting) -> tuple[str, ...]:
     return name, values, default, f"{setting['description']}{fixed}".strip()
 
 
-def _parse_settings(texts: list[str] | None) -> dict[str, str]:
-    return parse_key_values(texts, "--set", example="memory=1Gi")
+def _parse_settings(texts: list[str] | None, replicas: int | None) -> dict[str, str]:
+    settings = parse_key_values(texts, "--set", example="memory=1Gi")
+    if replicas is not None and settings.setdefault("replicas", str(replicas)) != str(replicas):
+        raise InvalidInput("--replicas and --set replicas differ.", where="--replicas", hint="Pass only one of them.")
+    return settings
 
 
 def validate_resource_name(name: str) -> str:

@@ -2042,7 +2042,7 @@ class OidcTokenBody(TypedDict):
 @final
 class OperationSpan(TypedDict):
     id: str
-    kind: Literal['build', 'pull', 'serve', 'deploy', 'ready', 'commit', 'remove', 'release']
+    kind: Literal['build', 'pull', 'serve', 'deploy', 'ready', 'exec', 'commit', 'step-down', 'remove', 'release']
     component: NotRequired[str]
     instance: NotRequired[str]
     provider_id: NotRequired[str]
@@ -2212,6 +2212,15 @@ class Port(TypedDict):
     publish: NotRequired[Literal['no', 'auto', 'prefer', 'exact']]
     host_port: NotRequired[int | None]
     host_ip: NotRequired[str | None]
+
+
+@final
+class PortBackends(TypedDict):
+    components: list[str]
+    port: int
+    check_port: int
+    check_path: str
+    fallback_path: NotRequired[str | None]
 
 
 @final
@@ -2486,9 +2495,11 @@ class PushView(TypedDict):
 @final
 class QuorumMember(TypedDict):
     group: str
+    status: list[str]
     wait: list[str]
     step_down: list[str]
     leave: list[str]
+    promote: list[str]
 
 
 @final
@@ -3875,6 +3886,7 @@ class UnsetVariable(TypedDict):
 @final
 class UpdateResourceBody(TypedDict):
     config: NotRequired[dict[str, bool | int | float | str]]
+    force: NotRequired[bool]
 
 
 @final
@@ -6299,7 +6311,7 @@ class ManagedResourceList(TypedDict):
 @final
 class Operation(TypedDict):
     id: str
-    kind: Literal['build', 'pull', 'serve', 'deploy', 'ready', 'commit', 'remove', 'release']
+    kind: Literal['build', 'pull', 'serve', 'deploy', 'ready', 'exec', 'commit', 'step-down', 'remove', 'release']
     component: NotRequired[str]
     provider_id: NotRequired[str]
     queue: NotRequired[str]
@@ -6308,6 +6320,7 @@ class Operation(TypedDict):
     build: NotRequired[BuildRequest | None]
     image: NotRequired[str]
     image_pin: NotRequired[ImagePin | None]
+    command: NotRequired[list[str]]
     until: NotRequired[Literal['started', 'healthy', 'completed']]
     serves: NotRequired[list[ServedPort]]
     admits: NotRequired[list[str]]

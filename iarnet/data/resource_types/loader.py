@@ -19,6 +19,7 @@ from iarnet.analysis.service_catalog import BACKING_SERVICES, BackingService
 from iarnet.data.resource_types.templates import DECLARATION_FILE, render_declaration
 from iarnet.errors import InvalidComponent, InvalidConfig
 from iarnet.models.component import HealthCheck
+from iarnet.models.members import REPLACE_AFTER_SETTING, REPLICAS_SETTING, SYNCHRONOUS_SETTING
 from iarnet.models.resource_type import VERSION_SETTING, WEIGHTS_VOLUME, ResourceType
 
 _HINT = "See docs/resource-types.md for the format."
@@ -78,6 +79,25 @@ _ENGINE: dict[str, Any] = {
         "secrets": {"MODEL_API_KEY": "password"},
     },
 }
+_REPLICATION_SETTINGS: dict[str, Any] = {
+    REPLICAS_SETTING: {
+        "type": "integer",
+        "default": 1,
+        "choices": [1, 3, 5],
+        "description": "Copies, each on its own machine. Writes need a majority, so 2 and 4 would survive the loss "
+        "of no more machines than 1 and 3.",
+    },
+    SYNCHRONOUS_SETTING: {
+        "type": "boolean",
+        "default": True,
+        "description": "With replicas, a commit waits for a second copy. Otherwise a failover may lose commits.",
+    },
+    REPLACE_AFTER_SETTING: {
+        "default": "10m",
+        "pattern": "[0-9]{1,4}[smh]",
+        "description": "How long a replica's machine may be lost before a spare one replaces it, such as 10m or 2h.",
+    },
+}
 
 
 def parse_resource_type(text: str, path: str, bases: Mapping[str, ResourceType]) -> ResourceType:
@@ -97,7 +117,7 @@ def parse_resource_type(text: str, path: str, bases: Mapping[str, ResourceType])
             key: node for key, node in root.mapping("A resource type").items() if key not in ("extends", "service")
         }
         document = _merge(_build_base(root, bases), {key: _to_plain(node) for key, node in own.items()})
-        resource_type = _validate(document, root)
+        resource_type = _validate(_add_replication_settings(document, root), root)
         _check_component(resource_type, root)
     except InvalidComponent as error:
         raise InvalidConfig(error.message, where=error.where, hint=error.hint or _HINT) from None
@@ -118,6 +138,17 @@ def _build_base(root: YamlNode, bases: Mapping[str, ResourceType]) -> dict[str, 
             raise service.error(f"There is no service {service.raw[:60]!r}.", did_you_mean(service.raw, services))
         return _merge(_COMMON, _describe_service(services[service.raw]))
     return _merge(_COMMON, _ENGINE) if get_yaml_node(root, "engine") else _COMMON
+
+
+def _add_replication_settings(document: dict[str, Any], root: YamlNode) -> dict[str, Any]:
+    """Give a type the settings of its `replication` section, or take them away with an inherited one."""
+    settings = document.get("settings", {})
+    if not isinstance(settings, dict):
+        return document
+    if document.get("replication"):
+        return document | {"settings": settings | _merge(_REPLICATION_SETTINGS, settings)}
+    removed = _REPLICATION_SETTINGS if "replication" in root.mapping("A resource type") else {}
+    return document | {"settings": {key: value for key, value in settings.items() if key not in removed}}
 
 
 def _describe_service(service: BackingService) -> dict[str, Any]:

@@ -10,6 +10,13 @@ import yaml
 from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.declarations.quantities import command_to_argv
 from iarnet.errors import InvalidInput
+from iarnet.models.members import (
+    BUILD_CONTEXT,
+    LAYOUT_FILE,
+    SYNCHRONOUS_SETTING,
+    MemberLayout,
+    count_replicas,
+)
 from iarnet.models.quantity import parse_milli_units, parse_size
 from iarnet.models.resource_type import (
     PASSWORD_SECRET,
@@ -66,7 +73,8 @@ def render_declaration(
 ) -> str:
     """Return the `iarnet.yaml` of the resource `name`. It declares one singleton, `RESOURCE_COMPONENT`.
 
-    With `is_idle`, its container only holds its capacity and its volumes.
+    With `is_idle`, its container only holds its capacity and its volumes. With several replicas, it has the
+    health check of the members, which planning derives from it.
 
     Raises:
         InvalidInput: The settings are invalid, or the type has no component.
@@ -78,6 +86,8 @@ def render_declaration(
     component = _substitute(resource_type.component, values)
     if is_idle:
         component |= {"command": _IDLE_COMMAND, "health": {"command": ["sh", "-c", "true"], "interval": "30s"}}
+    if resource_type.replication and count_replicas(values) > 1:
+        component["health"] = resource_type.replication.health
     if "restart_after" in values:
         health = component["health"]
         if not isinstance(health, dict):
@@ -89,6 +99,20 @@ def render_declaration(
         component["secrets"] = dict.fromkeys(component["secrets"], PASSWORD_SECRET)
     document = {"components": {RESOURCE_COMPONENT: component | {"singleton": True}}}
     return yaml.safe_dump(document, allow_unicode=True, width=10_000)
+
+
+def render_source_files(
+    resource_type: ResourceType, name: str, settings: Mapping[str, object]
+) -> tuple[tuple[str, str], ...]:
+    """Return `GitSource.files` of the resource `name`: the layout and the build context of its members, if any."""
+    settings = resolve_settings(resource_type, {}, settings)
+    template, port = resource_type.replication, resource_type.binding.port
+    if not (template and port and count_replicas(settings) > 1):
+        return ()
+    is_synchronous = bool(settings[SYNCHRONOUS_SETTING])
+    layout = MemberLayout(count=count_replicas(settings), is_synchronous=is_synchronous, port=port, template=template)
+    context = render_member_files(resource_type, name, settings)
+    return ((LAYOUT_FILE, layout.model_dump_json()), *((f"{BUILD_CONTEXT}/{p}", text) for p, text in context.items()))
 
 
 def render_member_files(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> dict[str, str]:

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from iarnet.data.resource_types.templates import render_binding_env, resolve_settings
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_deploy_request
+from iarnet.data.resources.members import is_replicated, require_effective_settings, require_machines
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.app import App
 from iarnet.models.managed_resource import ManagedResource
@@ -15,27 +16,39 @@ from iarnet.store.named_volumes import require_unneeded
 
 
 async def plan_deployment(
-    store: Store, catalog: ResourceCatalog, name: str, changes: Mapping[str, object]
+    store: Store, catalog: ResourceCatalog, name: str, changes: Mapping[str, object], *, force: bool = False
 ) -> ResourceDeployment:
-    """Return how a resource reaches changed settings. Nothing is written.
+    """Return how a resource reaches changed settings. Nothing is written. `force` is that of a `ChangeRequest`.
 
     Raises:
         NotFound: The resource does not exist.
         InvalidInput: A setting is unknown, invalid or immutable, or the major version would decrease.
         Conflict: The resource cannot be changed now, or at all.
+        InsufficientCapacity: There are too few machines for its members.
     """
     old = await store.resources.get(name)
     resource_type = catalog.get_type_of(old)
     bound = [binding.app for binding in await store.resource_bindings.list_bindings(resource=name)]
     new = _apply_settings(resource_type, old, changes, bound)
     if new.kind == "plugin":
+        if force:
+            raise InvalidInput(f"{name} runs on no provider.", where="force", hint="Leave out --force.")
         return ResourceDeployment(resource=new)
     app = await find_resource_app(store, name)
     revision = app.revision if app else 0
     is_upgrade = revision and (_is_major_upgrade(resource_type, old, new) or old.upgrade_backup_id)
+    require_effective_settings(resource_type, new.settings, old.settings)
+    if is_upgrade and any(is_replicated(resource_type, each.settings) for each in (old, new)):
+        raise Conflict(
+            f"The major version of {name} can change only while it has one replica.",
+            where=f"settings.{VERSION_SETTING}",
+            hint=f"Run `iarnet resources set {name} --replicas 1`, change the version, and add the replicas again.",
+        )
     if is_upgrade:
         await require_no_clients(store, name)
-    change = build_deploy_request(resource_type, new, is_first=not revision)
+    if is_replicated(resource_type, new.settings):
+        await require_machines(store, resource_type, new, await store.revisions.get(name, revision), force=force)
+    change = build_deploy_request(resource_type, new, is_first=not revision).model_copy(update={"force": force})
     upgrade = resource_type.upgrade if is_upgrade else None
     return ResourceDeployment(resource=new, change=change, upgrade=upgrade, previous_settings=old.settings)
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from datetime import datetime
 
 from iarnet.data.resource_types.catalog import get_resource_type
-from iarnet.data.resource_types.templates import render_declaration, resolve_settings
+from iarnet.data.resource_types.templates import render_declaration, render_source_files, resolve_settings
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import ConfirmationRequired, InvalidInput, QuotaExceeded
 from iarnet.models.access import Resource
@@ -106,7 +106,9 @@ def build_deploy_request(
     overrides = overrides if is_first else {}
     if resource_type.engine:
         overrides[f"{RESOURCE_COMPONENT}.entrypoint"] = "none"
-    git = GitSource(url=f"resource:{resource.name}", declaration=declaration)
+    if files := render_source_files(resource_type, resource.name, resource.settings):
+        overrides[f"{RESOURCE_COMPONENT}.placement.provider"] = ""  # members need several
+    git = GitSource(url=f"resource:{resource.name}", declaration=declaration, files=files)
     return ChangeRequest(app=resource.name, git=git, settings=overrides)
 
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pydantic import ValidationError
 
 from iarnet.errors import Conflict, IarnetError
+from iarnet.models.component import QuorumMember
 from iarnet.models.instance import Instance
 from iarnet.models.replication import MemberStatus, ReplicationStatus
 from iarnet.models.resource_type import RESOURCE_COMPONENT, ReplicationTemplate
@@ -28,7 +29,11 @@ async def list_member_instances(store: Store, app: str) -> list[Instance]:
 
 
 async def read_replication_status(
-    providers: Providers, members: Sequence[Instance], template: ReplicationTemplate, *, first: str = ""
+    providers: Providers,
+    members: Sequence[Instance],
+    template: ReplicationTemplate | QuorumMember,
+    *,
+    first: str = "",
 ) -> ReplicationStatus:
     """Ask members for the status of their cluster, and return the most complete answer.
 
@@ -84,7 +89,9 @@ async def require_primary(store: Store, providers: Providers, app: str, template
     raise Conflict(f"{app} has no primary that can be written to. {reason}".strip(), where=app, hint=hint)
 
 
-async def _ask(providers: Providers, member: Instance, template: ReplicationTemplate) -> ReplicationStatus | None:
+async def _ask(
+    providers: Providers, member: Instance, template: ReplicationTemplate | QuorumMember
+) -> ReplicationStatus | None:
     try:
         async with asyncio.timeout(_STATUS_TIMEOUT_S):
             session = await require_exec(providers.get(member.provider_id)).execute(member.name, template.status)

@@ -16662,6 +16662,8 @@ export interface components {
          *     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
          *       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
          *       whether the instance opens a port.
+         *     - `exec` runs `command` in a member of a quorum, and fails if that does. `step-down` does the same before the
+         *       member is removed, unless it no longer runs.
          *     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
          *     - `remove` saves the files of an instance and removes it. With `hold`, its requests wait for the replacement.
          *     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
@@ -16673,7 +16675,7 @@ export interface components {
              * Kind
              * @enum {string}
              */
-            kind: "build" | "pull" | "serve" | "deploy" | "ready" | "commit" | "remove" | "release";
+            kind: "build" | "pull" | "serve" | "deploy" | "ready" | "exec" | "commit" | "step-down" | "remove" | "release";
             /**
              * Component
              * @default
@@ -16702,6 +16704,11 @@ export interface components {
              */
             image: string;
             image_pin: components["schemas"]["ImagePin"] | null;
+            /**
+             * Command
+             * @default []
+             */
+            command: string[];
             /**
              * Until
              * @default healthy
@@ -16780,7 +16787,7 @@ export interface components {
              * Kind
              * @enum {string}
              */
-            kind: "build" | "pull" | "serve" | "deploy" | "ready" | "commit" | "remove" | "release";
+            kind: "build" | "pull" | "serve" | "deploy" | "ready" | "exec" | "commit" | "step-down" | "remove" | "release";
             /**
              * Component
              * @default
@@ -17782,6 +17789,26 @@ export interface components {
             host_port: number | null;
             /** Host Ip */
             host_ip: string | null;
+        };
+        /**
+         * PortBackends
+         * @description The instances of other components that serve a TCP port, selected by their role.
+         *
+         *     Each gateway requests `check_path` from `check_port` of every instance of `components`. It opens connections to
+         *     `port` of those that respond with 200, and closes its connections to one that no longer does. While none does,
+         *     it uses those that pass `fallback_path`. A failed role check says nothing about an instance's health.
+         */
+        PortBackends: {
+            /** Components */
+            components: string[];
+            /** Port */
+            port: number;
+            /** Check Port */
+            check_port: number;
+            /** Check Path */
+            check_path: string;
+            /** Fallback Path */
+            fallback_path?: string | null;
         };
         /**
          * PortBinding
@@ -19176,9 +19203,11 @@ export interface components {
          *     at a time. Each command runs in a member's instance, and exits with a nonzero status and a reason if it fails.
          *
          *     Attributes:
-         *         wait: Succeeds once the cluster accepts writes and all members are current.
+         *         status: Prints a `ReplicationStatus` as JSON.
+         *         wait: Succeeds once the cluster accepts writes and all members are current, or those appended to it.
          *         step_down: Succeeds once the others can continue without this member.
          *         leave: Like `step_down`, and then removes this member from the cluster permanently.
+         *         promote: Makes this member the primary.
          */
         QuorumMember: {
             /**
@@ -19186,12 +19215,16 @@ export interface components {
              * @example web
              */
             group: string;
+            /** Status */
+            status: string[];
             /** Wait */
             wait: string[];
             /** Step Down */
             step_down: string[];
             /** Leave */
             leave: string[];
+            /** Promote */
+            promote: string[];
         };
         /**
          * Quota
@@ -24054,6 +24087,9 @@ export interface components {
         /**
          * UpdateResourceBody
          * @description The settings to change. Without any, the resource is deployed again with its current ones.
+         *
+         *     `force` continues without the data on unreachable providers. Lost members are then replaced at once. With
+         *     `replicas` set to 1, a surviving member takes over even without a majority, and may lack the latest commits.
          * @example {
          *       "config": {
          *         "memory": "2Gi"
@@ -24068,6 +24104,11 @@ export interface components {
             config?: {
                 [key: string]: boolean | number | string;
             };
+            /**
+             * Force
+             * @default false
+             */
+            force?: boolean;
         };
         /**
          * UploadBody

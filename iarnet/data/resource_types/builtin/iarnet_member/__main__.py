@@ -40,6 +40,8 @@ def _build_parser() -> argparse.ArgumentParser:
     ):
         command = parsers.add_parser(name, help=summary)
         command.add_argument("--timeout", type=float, default=timeout_s, help="seconds to wait without progress")
+        if name == "wait":
+            command.add_argument("members", nargs="*", help="wait only for these members")
     return parser
 
 
@@ -50,9 +52,10 @@ def _run_command(settings: Settings, arguments: argparse.Namespace) -> None:
         run_member(settings)
     elif arguments.command == "status":
         print(json.dumps(build_status(commands.survey_cluster(settings))))
+    elif arguments.command == "wait":
+        commands.wait_until_current(settings, arguments.timeout, arguments.members)
     else:
         actions = {
-            "wait": commands.wait_until_current,
             "step-down": commands.step_down,
             "leave": commands.leave_cluster,
             "promote": commands.promote_member,

@@ -1,7 +1,7 @@
 """The commands that workflows and operators run in a member, next to its supervisor."""
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 
 from . import etcd
@@ -18,9 +18,9 @@ def survey_cluster(settings: Settings) -> Survey:
     return Survey(settings.members, reports | fetch_reports(settings, unlisted))
 
 
-def wait_until_current(settings: Settings, timeout_s: float) -> None:
-    """Wait until writes are accepted and all members are current. A clone or a replay extends the timeout."""
-    _wait_for(settings, explain_incomplete_cluster, timeout_s, follows_progress=True)
+def wait_until_current(settings: Settings, timeout_s: float, names: Sequence[str] = ()) -> None:
+    """Wait until writes are accepted and these or all members are current. A clone or replay extends the timeout."""
+    _wait_for(settings, lambda survey: explain_incomplete_cluster(survey, names), timeout_s, follows_progress=True)
 
 
 def step_down(settings: Settings, timeout_s: float, *, is_leaving: bool = False) -> None:

@@ -102,13 +102,16 @@ def explain_refused_writes(survey: Survey) -> str:
     return ""
 
 
-def explain_incomplete_cluster(survey: Survey) -> str:
-    """Return why the cluster is not yet as its members are configured, or an empty string if it is."""
+def explain_incomplete_cluster(survey: Survey, names: Sequence[str] = ()) -> str:
+    """Return why the cluster is not yet as its members are configured, or an empty string if it is.
+
+    With `names`, the other members need not be current.
+    """
     if reason := explain_refused_writes(survey):
         return reason
     assert survey.state
     assert survey.primary
-    for name in survey.names:
+    for name in names or survey.names:
         if not survey.is_current(name):
             waiting_for = survey.reports[name]["waiting_for"] if name in survey.reports else ""
             state = _describe_state(survey, name).replace("running", "behind the primary")
