@@ -113,7 +113,6 @@ def _build_address(server: Component, layout: MemberLayout) -> Component:
             Port(port=layout.port, protocol="tcp", backends=primary),
             Port(port=template.read_port, protocol="tcp", backends=replicas),
         ),
-        resources=Resources(),
         replicas=0,
     )
 
