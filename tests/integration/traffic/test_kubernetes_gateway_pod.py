@@ -5,14 +5,14 @@ import secrets
 import socket
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, aclosing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderError, ProviderRefused
-from iarnet.models.gateway_pod import PodTraffic, assign_listener_ports
+from iarnet.models.gateway_pod import PodTraffic, assign_listener_ports, select_forwarded_ports
 from iarnet.models.traffic import Endpoint, ServedPort, Service
 from iarnet.models.tunnels import AppTunnels, Participant
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, build_gateway_image
@@ -32,6 +32,7 @@ from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_links import link_hosts
 from tests.support.traffic.gateway_harness import eventually
+from tests.support.traffic.role_servers import RoleServer, build_role_ports, read_greeting
 from tests.support.traffic.tunnel_sites import INSTANCE_IP, App, Site, open_sites
 
 pytestmark = pytest.mark.slow
@@ -204,6 +205,30 @@ async def test_pod_carries_traffic_both_ways_until_its_participant_is_removed(br
 
     await tunnels.apply("shop", PodTraffic())
     assert await bridge.kubectl("get", "deployments,services,secrets,networkpolicies", "-o=name") == ""
+
+
+async def test_pod_follows_the_primary_on_another_host(bridge: Bridge) -> None:
+    site, tunnels, member = bridge.site, bridge.create_tunnels(), RoleServer("m", "primary")
+    await site.serve(5432, member.serve_data)
+    await site.serve(8008, member.serve_check)
+    await bridge.kubectl("label", "namespace", bridge.namespace, "pod-security.kubernetes.io/enforce=restricted")
+    endpoint = Endpoint(app="db", component="m", instance="m", provider_id=site.name, revision=1, address=INSTANCE_IP)
+    app = replace(
+        await describe_app("db", tunnels, site), ports=build_role_ports(["m"], 5432, 5433, 8008), endpoints=[endpoint]
+    )
+    traffic = build_traffic(app)
+    await site.apply(app)
+    await tunnels.apply("db", traffic)
+    ip, ports = await bridge.find_pod_ip("db"), select_forwarded_ports(traffic, ())
+    write, read = [await site.connect(ports[service.name], ip) for service in traffic.services]
+    assert [await read_greeting(each, WITHIN_S) for each in (write, read)] == ["m primary"] * 2
+
+    member.role = "replica"
+    assert await read_greeting(write) == ""
+    waiting = await site.connect(ports[traffic.services[0].name], ip)
+    assert await read_greeting(await site.connect(ports[traffic.services[1].name], ip)) == "m replica"
+    member.role = "primary"
+    assert await read_greeting(waiting) == "m primary"
 
 
 async def test_participant_of_one_app_cannot_reach_another_through_its_pod(bridge: Bridge) -> None:
