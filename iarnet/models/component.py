@@ -4,7 +4,6 @@ import posixpath
 from typing import Annotated, Literal, Self
 
 from pydantic import Field, StringConstraints, model_validator
-from pydantic.json_schema import SkipJsonSchema
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, ContainerPath, HostName
@@ -76,7 +75,7 @@ class Port(Value):
 
     `publish` exposes it outside the app's network. `auto` allocates a free host port and keeps it. `prefer` uses
     `host_port` if it is free and another port otherwise. `exact` uses `host_port` or fails. `host_ip` limits a
-    published port to one address of the host.
+    published port to one address of the host. `backends` is set only for the address of a replicated resource.
     """
 
     port: int = Field(ge=1, le=65535)
@@ -84,8 +83,7 @@ class Port(Value):
     publish: Literal["no", "auto", "prefer", "exact"] = "no"
     host_port: int | None = Field(default=None, ge=1, le=65535)
     host_ip: HostIp = None
-    # Only the generated sources of resources have it, so it is not part of the published schemas.
-    backends: SkipJsonSchema[PortBackends | None] = Field(default=None, exclude_if=lambda backends: backends is None)
+    backends: PortBackends | None = Field(default=None, exclude_if=lambda backends: backends is None)
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:

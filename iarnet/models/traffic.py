@@ -5,7 +5,6 @@ from collections.abc import Sequence
 from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
-from pydantic.json_schema import SkipJsonSchema
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, PlainText, Value
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection, PortBackends, SessionAffinity
@@ -61,7 +60,7 @@ class ServedPort(Value):
     ejection: OutlierDetection | None = None
     session_affinity: SessionAffinity | None = None
     keep_alive: bool = Field(default=False, exclude_if=lambda is_on: not is_on)
-    backends: SkipJsonSchema[PortBackends | None] = Field(default=None, exclude_if=lambda backends: backends is None)
+    backends: PortBackends | None = Field(default=None, exclude_if=lambda backends: backends is None)
 
     @property
     def served_by(self) -> frozenset[str]:

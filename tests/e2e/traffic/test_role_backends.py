@@ -17,8 +17,9 @@ from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
+ROLES = {"member-1": "primary", "member-2": "replica", "member-3": "replica"}
 STATUS = {
-    "members": [{"name": f"member-{n}", "role": "replica" if n > 1 else "primary", "state": "running"} for n in (1, 2, 3)],
+    "members": [{"name": name, "role": role, "state": "running", "is_current": True} for name, role in ROLES.items()],
     "has_quorum": True,
     "accepts_writes": True,
 }
@@ -108,7 +109,9 @@ def test_bound_address_follows_the_primary_while_no_node_runs(cluster: Cluster, 
         return run_script(client, "sleep 0.5 | timeout 5 nc $LEDGER")
 
     def open_idle_connection() -> None:
-        run_script(client, "rm -f /tmp/idle; (nc $LEDGER -e sh -c 'cat > /tmp/idle; echo closed >> /tmp/idle' &) >&- 2>&-")
+        run_script(client, "rm -f /tmp/idle")
+        script = "exec nc $LEDGER -e sh -c 'cat > /tmp/idle; echo closed >> /tmp/idle'"
+        client[0].engine.docker("exec", "--detach", client[1], "sh", "-c", script)
         until(lambda: run_script(client, "cat /tmp/idle").startswith("member"), "the idle connection is open")
 
     until(lambda: greet() == "single", "the client reaches the single server")
@@ -116,7 +119,7 @@ def test_bound_address_follows_the_primary_while_no_node_runs(cluster: Cluster, 
     # The client keeps its container, and with it the address.
     n1.ok("resources", "set", "roles-book", "--replicas=3")
     until(lambda: greet() == "member-1", "the client reaches the primary")
-    members = {f"member-{n}": find_container(nodes, "roles-book", f"member-{n}") for n in (1, 2, 3)}
+    members = {name: find_container(nodes, "roles-book", name) for name in ROLES}
     for member in members.values():
         script = f"for name in {' '.join(members)}; do sleep 0.5 | nc $name 5000; done"
         assert run_script(member, script).split() == [*members]
@@ -126,7 +129,10 @@ def test_bound_address_follows_the_primary_while_no_node_runs(cluster: Cluster, 
         assert read.recv(100) in (b"member-2\n", b"member-3\n")
     view = n1.api("GET", "/api/v1/apps/roles-book").json()
     assert (view["status"], {each["state"] for each in view["components"]}) == ("running", {"running"})
-    assert all(each["healthy"] for each in n1.api("GET", "/api/v1/endpoints?app=roles-book").json()["endpoints"])
+    endpoints = n1.api("GET", "/api/v1/communication/endpoints?app=roles-book").json()["endpoints"]
+    assert sorted((each["component"], each["health"]) for each in endpoints) == [
+        (name, "healthy") for name in members
+    ]
     assert n1.api("GET", "/api/v1/services/roles-book.resource").json()["status"] == "healthy"
 
     open_idle_connection()

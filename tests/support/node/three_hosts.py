@@ -10,11 +10,12 @@ from tests.support.providers.docker_engine import IMAGE
 
 
 def start_three_hosts(
-    cluster: Cluster, images: Collection[str] = (IMAGE,)
+    cluster: Cluster, images: Collection[str] = (IMAGE,), **extra: str
 ) -> tuple[ClusterNode, ClusterNode, ClusterNode]:
     """Start the admin nodes `n1` and `n2` and the member `n3`, with the commands of the guide."""
     n1, n2, n3 = nodes = [
-        cluster.add_node_with_engine(images=images, IARNET_DOCKER__PUBLISH_PORTS="20000-20999") for _ in range(3)
+        cluster.add_node_with_engine(images=images, IARNET_DOCKER__PUBLISH_PORTS="20000-20999", **extra)
+        for _ in range(3)
     ]
     for number, node in enumerate(nodes, 1):
         node.name = f"n{number}"
