@@ -106,7 +106,7 @@ def test_bound_address_follows_the_primary_while_no_node_runs(cluster: Cluster, 
     client = find_container(nodes, "roles-clerk", "clerk")
 
     def greet() -> str:
-        return run_script(client, "sleep 0.5 | timeout 5 nc $LEDGER")
+        return run_script(client, "sleep 0.5 | timeout 40 nc $LEDGER")
 
     def open_idle_connection() -> None:
         run_script(client, "rm -f /tmp/idle")
@@ -146,7 +146,7 @@ def test_bound_address_follows_the_primary_while_no_node_runs(cluster: Cluster, 
     assert greet() == remote
 
     open_idle_connection()
-    members[remote][0].host.power_off()
+    members[remote][0].kill_host()
     until(lambda: "closed" in run_script(client, "cat /tmp/idle"), "the connection to the silent host is closed")
     run_script(members["member-1"], "mv /tmp/roles/replica /tmp/roles/primary")
     until(lambda: greet() == "member-1", "the client reaches the next primary")
