@@ -170,6 +170,9 @@ async def _build_external_endpoints(store: Store, body: CreateEndpointBody) -> l
     if not providers:
         hint = "Deploy it first. A component that bypasses the gateway can't have external endpoints."
         raise Conflict(f"Component {body.component!r} is not served by the gateway.", where="component", hint=hint)
+    if any(s.backends and body.component in s.served_by for s in services):
+        message = f"Component {body.component!r} belongs to a replicated resource, so only its members can serve it."
+        raise Conflict(message, where="component", hint="Register the server as an external resource instead.")
     digits = re.sub(r"[^0-9a-f]+", "-", body.address.exploded)
     return [
         Endpoint(

@@ -11,7 +11,7 @@ import pytest
 from api.app import create_app
 from api.context import ApiContext
 from iarnet.errors import GatewayUnavailable
-from iarnet.models.component import CircuitBreakerLimits, Component, OutlierDetection, Port
+from iarnet.models.component import CircuitBreakerLimits, Component, OutlierDetection, Port, PortBackends
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Route, RouteBackend, Service
 from tests.unit.api.conftest import BASE, COMMIT, TOKEN
 from tests.unit.api.recording_gateway import RecordingGateway
@@ -450,6 +450,16 @@ async def test_rejects_invalid_external_endpoint(
     body = {"app": "shop", "component": "web", "address": "192.0.2.7"} | changed
     await assert_problem(await client.post(f"{V1}/endpoints", json=body), status, code)
     assert await stored_config(shop) == before
+
+
+async def test_rejects_external_endpoint_of_a_port_with_backends(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    services = await shop.store.traffic.list_services("shop")
+    backends = PortBackends(components=("api",), port=80, check_port=81, check_path="/primary")
+    services = [each.model_copy(update={"backends": backends}) for each in services]
+    await shop.store.traffic.set_services("shop", services[0].provider_id, services)
+    body = {"app": "shop", "component": "web", "address": "192.0.2.7"}
+    problem = await assert_problem(await client.post(f"{V1}/endpoints", json=body), 409, "Conflict")
+    assert "only its members" in problem["detail"]
 
 
 async def test_adds_and_removes_external_endpoint(

@@ -125,7 +125,7 @@ def build_xds_resources(
         name = cluster_name(service, revision)
         serving = [e for e in endpoints_by_component[service.component] if e.serves(service)]
         # While a component gains or loses its backends, its own instance serves for as long as it is active.
-        if service.backends and not any(e.state == "active" for e in serving):
+        if service.backends and not any(e.state == "active" and e.revision for e in serving):
             owner = next(s for s in services if s.backends and s.component == service.component)
             _add_role_resources(built, service, owner, endpoints, tunnels, upstreams or {})
             continue
