@@ -2206,12 +2206,12 @@ class PoolNode(TypedDict):
 
 
 @final
-class Port(TypedDict):
+class PortBackends(TypedDict):
+    components: list[str]
     port: int
-    protocol: NotRequired[Literal['http', 'grpc', 'websocket', 'tcp', 'udp']]
-    publish: NotRequired[Literal['no', 'auto', 'prefer', 'exact']]
-    host_port: NotRequired[int | None]
-    host_ip: NotRequired[str | None]
+    check_port: int
+    check_path: str
+    fallback_path: NotRequired[str | None]
 
 
 @final
@@ -3325,6 +3325,7 @@ class ServedPort(TypedDict):
     ejection: NotRequired[OutlierDetection | None]
     session_affinity: NotRequired[Literal['cookie', 'client-ip'] | None]
     keep_alive: NotRequired[bool]
+    backends: NotRequired[PortBackends | None]
 
 
 @final
@@ -4778,47 +4779,6 @@ class DeploymentProgress(TypedDict):
 
 
 @final
-class DetectedComponent(TypedDict):
-    id: str
-    name: str
-    type: Literal['web', 'api', 'worker', 'database', 'cache', 'queue', 'job', 'static']
-    language: str | None
-    framework: str | None
-    requirements: DetectedResourceRequirements
-    root: str
-    image: NotRequired[str | None]
-    pull_policy: NotRequired[Literal['missing', 'always']]
-    build: NotRequired[BuildSpec | None]
-    entrypoint: NotRequired[list[str] | None]
-    command: NotRequired[list[str] | None]
-    start_command: NotRequired[str | None]
-    release: NotRequired[ReleasePhase]
-    ports: list[Port]
-    env: list[EnvVar]
-    health: NotRequired[HealthCheck | None]
-    limits: NotRequired[CircuitBreakerLimits | None]
-    ejection: NotRequired[OutlierDetection | None]
-    session_affinity: NotRequired[Literal['cookie', 'client-ip'] | None]
-    keep_alive: NotRequired[bool]
-    memory_burst: NotRequired[bool]
-    volumes: list[Volume]
-    replicas: NotRequired[int]
-    singleton: NotRequired[bool]
-    schedules: NotRequired[list[JobSchedule]]
-    placement: NotRequired[PlacementConstraints | None]
-    rollout: NotRequired[RolloutStrategy | None]
-    user: NotRequired[str | None]
-    capabilities: NotRequired[list[str]]
-    working_dir: NotRequired[str | None]
-    aliases: NotRequired[list[str]]
-    files: NotRequired[list[ContainerFile]]
-    container: NotRequired[ContainerOptions]
-    rewrites: NotRequired[list[SourceRewrite]]
-    rewrite_source: NotRequired[bool]
-    smoke_test: NotRequired[bool]
-
-
-@final
 class DetectedDag(TypedDict):
     edges: list[Edge]
 
@@ -5357,6 +5317,16 @@ class PoolStatus(TypedDict):
     total_resources: Resources
     free_resources: Resources
     monthly_cost: str
+
+
+@final
+class Port(TypedDict):
+    port: int
+    protocol: NotRequired[Literal['http', 'grpc', 'websocket', 'tcp', 'udp']]
+    publish: NotRequired[Literal['no', 'auto', 'prefer', 'exact']]
+    host_port: NotRequired[int | None]
+    host_ip: NotRequired[str | None]
+    backends: NotRequired[PortBackends | None]
 
 
 @final
@@ -5999,16 +5969,6 @@ class AllocationList(TypedDict):
 
 
 @final
-class AnalysisDocument(TypedDict):
-    tree: str
-    version: Literal[1]
-    components: list[DetectedComponent]
-    dag: DetectedDag
-    evidence: list[Evidence]
-    warnings: list[AnalysisWarning]
-
-
-@final
 class ApiTokenList(TypedDict):
     tokens: list[Credential]
 
@@ -6266,6 +6226,47 @@ class Deployment(TypedDict):
 @final
 class DeploymentList(TypedDict):
     deployments: list[Deployment]
+
+
+@final
+class DetectedComponent(TypedDict):
+    id: str
+    name: str
+    type: Literal['web', 'api', 'worker', 'database', 'cache', 'queue', 'job', 'static']
+    language: str | None
+    framework: str | None
+    requirements: DetectedResourceRequirements
+    root: str
+    image: NotRequired[str | None]
+    pull_policy: NotRequired[Literal['missing', 'always']]
+    build: NotRequired[BuildSpec | None]
+    entrypoint: NotRequired[list[str] | None]
+    command: NotRequired[list[str] | None]
+    start_command: NotRequired[str | None]
+    release: NotRequired[ReleasePhase]
+    ports: list[Port]
+    env: list[EnvVar]
+    health: NotRequired[HealthCheck | None]
+    limits: NotRequired[CircuitBreakerLimits | None]
+    ejection: NotRequired[OutlierDetection | None]
+    session_affinity: NotRequired[Literal['cookie', 'client-ip'] | None]
+    keep_alive: NotRequired[bool]
+    memory_burst: NotRequired[bool]
+    volumes: list[Volume]
+    replicas: NotRequired[int]
+    singleton: NotRequired[bool]
+    schedules: NotRequired[list[JobSchedule]]
+    placement: NotRequired[PlacementConstraints | None]
+    rollout: NotRequired[RolloutStrategy | None]
+    user: NotRequired[str | None]
+    capabilities: NotRequired[list[str]]
+    working_dir: NotRequired[str | None]
+    aliases: NotRequired[list[str]]
+    files: NotRequired[list[ContainerFile]]
+    container: NotRequired[ContainerOptions]
+    rewrites: NotRequired[list[SourceRewrite]]
+    rewrite_source: NotRequired[bool]
+    smoke_test: NotRequired[bool]
 
 
 @final
@@ -6547,6 +6548,16 @@ class RunEnd(TypedDict):
         | RotationResult
         | None
     ]
+
+
+@final
+class AnalysisDocument(TypedDict):
+    tree: str
+    version: Literal[1]
+    components: list[DetectedComponent]
+    dag: DetectedDag
+    evidence: list[Evidence]
+    warnings: list[AnalysisWarning]
 
 
 @final

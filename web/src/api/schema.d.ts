@@ -17768,7 +17768,7 @@ export interface components {
          *
          *     `publish` exposes it outside the app's network. `auto` allocates a free host port and keeps it. `prefer` uses
          *     `host_port` if it is free and another port otherwise. `exact` uses `host_port` or fails. `host_ip` limits a
-         *     published port to one address of the host.
+         *     published port to one address of the host. `backends` is set only for the address of a replicated resource.
          */
         Port: {
             /** Port */
@@ -17789,6 +17789,27 @@ export interface components {
             host_port: number | null;
             /** Host Ip */
             host_ip: string | null;
+            backends: components["schemas"]["PortBackends"] | null;
+        };
+        /**
+         * PortBackends
+         * @description The instances of other components that serve a TCP port, selected by their role.
+         *
+         *     Each gateway requests `check_path` from `check_port` of every instance of `components`. It opens connections to
+         *     `port` of those that respond with 200, and closes its connections to one that no longer does. While none does,
+         *     it uses those that pass `fallback_path`. A failed role check says nothing about an instance's health.
+         */
+        PortBackends: {
+            /** Components */
+            components: string[];
+            /** Port */
+            port: number;
+            /** Check Port */
+            check_port: number;
+            /** Check Path */
+            check_path: string;
+            /** Fallback Path */
+            fallback_path: string | null;
         };
         /**
          * PortBackends
@@ -21951,7 +21972,8 @@ export interface components {
          *
          *     `host_port` publishes it on the provider's host, at `host_ip` if that is set. `address_index` selects the
          *     component's own service address in the app's network. `health` is the gateway's active health check, if any.
-         *     `limits`, `ejection`, `session_affinity` and `keep_alive` come from the component.
+         *     `limits`, `ejection`, `session_affinity` and `keep_alive` come from the component. `backends` apply unless the
+         *     component has an active instance of its own, which it has only while it gains or loses them.
          */
         ServedPort: {
             /**
@@ -21986,6 +22008,7 @@ export interface components {
              * @default false
              */
             keep_alive: boolean;
+            backends: components["schemas"]["PortBackends"] | null;
         };
         /**
          * ServiceCallResult
