@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from temporalio.client import Client
 
@@ -22,12 +22,14 @@ from iarnet.analysis.service.base import ManifestAnalyzer
 from iarnet.config.auth import AuthSettings
 from iarnet.config.sections import TemporalSettings
 from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.errors import Conflict
 from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.forwarded_requests import ApiForwarding
 from iarnet.federation.groups.service import GroupService
 from iarnet.federation.sharing.leases import LeaseService
 from iarnet.inference.services import InferenceServices
 from iarnet.models.analysis import Analysis
+from iarnet.models.node_process import ProcessTable
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduler import PolicyName
 from iarnet.models.source import GitSource, RemoteRefs
@@ -52,6 +54,8 @@ from iarnet.traffic.service_registry.registry import ServiceRegistry
 if TYPE_CHECKING:
     from iarnet.network.membership.service import Membership
 
+_T = TypeVar("_T")
+
 
 @dataclass(frozen=True, kw_only=True)
 class ApiContext:
@@ -66,12 +70,7 @@ class ApiContext:
         list_refs: Lists the branches and tags of a repository, without importing it.
         code: Reads and edits source code.
         images: Knows the architectures of images, which a simulated migration needs.
-        network: None in a process that serves only the API.
-        membership: None in a process that runs no network (`iarnet node api`).
-        leases: None in a process that runs no network.
-        adoption: None in a process that runs no network.
-        forwarding: None in a process that runs no network.
-        groups: None in a process that runs no network.
+        network: None in a follower, like `membership`, `leases`, `adoption`, `forwarding` and `groups`.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -88,6 +87,10 @@ class ApiContext:
         backup_dir: The directory of the backup target `local`.
         host: Measures the machine that this process runs on.
         log: The newest entries of this process's log.
+        get_process_table: Returns the node's processes as this one has last read them, or None if it is alone.
+        process_id: The ID of this process in that table.
+        check_leader: Returns the failing controllers of the leader, or None if it is unreachable. Set if the
+            context is not the leader's own.
         rate_limiter: By default, nothing is limited.
         forwarded_connections: The open connections of `iarnet apps port-forward`, by provider ID.
         volume_sizes: Bytes by application, volume key and provider; None if the provider did not report them.
@@ -149,6 +152,9 @@ class ApiContext:
     host: HostMonitor = field(default_factory=HostMonitor)
     controllers: ControllerRunner = field(default_factory=ControllerRunner)
     log: LogBuffer = field(default_factory=LogBuffer)
+    get_process_table: Callable[[], ProcessTable | None] = lambda: None
+    process_id: str = ""
+    check_leader: Callable[[], Awaitable[tuple[str, ...] | None]] | None = None
     rate_limiter: RateLimiter = field(default_factory=RateLimiter)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)
     forwarded_connections: Counter[str] = field(default_factory=Counter)
@@ -173,3 +179,10 @@ class ApiContext:
     def identity(self) -> IdentityServices:
         """The services that verify tokens and sign users in."""
         return IdentityServices(self.store, self.secrets, self.clock, self.auth)
+
+
+def require_leader(dependency: _T | None) -> _T:
+    """Return a dependency that only the leader's context has. Raises `Conflict` for None."""
+    if dependency is None:
+        raise Conflict("Only the node's leader can do this.", where="leader", hint="Use the HTTP API.")
+    return dependency

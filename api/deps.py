@@ -8,6 +8,7 @@ from starlette.requests import HTTPConnection
 
 from activities.change_starter import ChangeStarter
 from api.context import ApiContext
+from api.entry_point import get_entry_point
 from api.permissions import PrincipalDep
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
@@ -26,7 +27,9 @@ ContextDep = Annotated[ApiContext, Depends(get_api_context)]
 
 async def get_temporal_ui(connection: HTTPConnection, context: ContextDep, principal: PrincipalDep) -> str:
     """Return the console's page that opens Temporal's web UI, or "" if there is no UI or the caller has no access."""
-    is_offered = context.temporal_settings.has_ui and principal.is_allowed("temporal.access")
+    entry_point = get_entry_point(connection.scope)
+    has_ui = entry_point.has_temporal_ui if entry_point else context.temporal_settings.has_ui
+    is_offered = has_ui and principal.is_allowed("temporal.access")
     return f"{connection.base_url}ui/temporal" if is_offered else ""
 
 

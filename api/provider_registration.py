@@ -13,7 +13,13 @@ from api.views.resources import get_resource
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, ProviderRefused, ProviderUnavailable
 from iarnet.models.access import Principal, Resource
 from iarnet.models.credential import CredentialScope
-from iarnet.models.provider import MACHINE_POOL_LABEL, ProviderHealth, ProviderInspection, ProviderRegistration
+from iarnet.models.provider import (
+    ENGINE_ID_KEY,
+    MACHINE_POOL_LABEL,
+    ProviderHealth,
+    ProviderInspection,
+    ProviderRegistration,
+)
 from iarnet.providers.cloud.machines import list_lasting_volumes
 from iarnet.store.named_volumes import list_absent_owners
 
@@ -86,10 +92,11 @@ async def unregister_provider(context: ApiContext, provider_id: str) -> None:
 
     Raises:
         Conflict: It has the files of a claim or a task. Or it is a pool's machine with a volume, which nobody could
-            reach without its credentials.
+            reach without its credentials. Or it is the engine of a running process.
     """
     registered = [r for r in await context.store.providers.list_registrations() if r.id == provider_id]
     if registered:
+        await _require_no_process(context, registered[0])
         await _require_no_own_files(context, provider_id)
     is_machine = any(MACHINE_POOL_LABEL in each.labels for each in registered)
     if is_machine and (volumes := await list_lasting_volumes(context.store, provider_id)):
@@ -104,6 +111,17 @@ async def unregister_provider(context: ApiContext, provider_id: str) -> None:
         for name in registration.secrets.values():
             if name.startswith(f"{registration.secret_prefix}/"):
                 await context.secrets.delete(name)
+
+
+async def _require_no_process(context: ApiContext, registration: ProviderRegistration) -> None:
+    """Raise `Conflict` for an engine that the leader would register again at once."""
+    if not registration.is_relayed:
+        return
+    for process in (await context.store.processes.read()).running:
+        if process.engine_id == registration.config.get(ENGINE_ID_KEY):
+            hint = "Stop that process first, or start it with docker.host set to none."
+            message = f"{registration.id} is the Docker engine of the process {process.name}."
+            raise Conflict(message, where=registration.id, hint=hint)
 
 
 async def _require_no_own_files(context: ApiContext, provider_id: str) -> None:

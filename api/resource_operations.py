@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from api.access import authorize
-from api.context import ApiContext
+from api.context import ApiContext, require_leader
 from api.runs.starter import RunAccepted, WorkflowStarter
 from api.schemas.resources import CreateResourceBody, ResourceAccepted, UpdateResourceBody
 from api.views.managed_resources import load_resource_views
@@ -131,9 +131,7 @@ class ResourceOperations:
 
     @property
     def _tasks(self) -> TaskService:
-        if self.context.tasks is None:
-            raise Conflict("This process holds no capacity.", where="type", hint="Use the API of a node.")
-        return self.context.tasks
+        return require_leader(self.context.tasks)
 
     def _authorize(self, action: Action, resource: ManagedResource) -> None:
         target = Resource(kind="resource", name=resource.name, project=resource.project)

@@ -25,7 +25,9 @@ IarnetError
 │   └── QuotaExceeded
 ├── ProviderError 502 (retryable)
 │   ├── ProviderUnavailable 503 (retryable)
-│   └── NodeUnreachable 503, ImageUnavailable, ProviderRefused
+│   ├── NodeUnreachable 503
+│   │   └── LeaderUnavailable (retryable)
+│   └── ImageUnavailable, ProviderRefused
 ├── InstanceFailed 422
 │   └── InstanceExited, NotReady, WrongPort, SmokeTestFailed
 ├── GatewayError 502
@@ -347,6 +349,12 @@ class NodeUnreachable(ProviderError):
 
     status = 503
     retryable = False
+
+
+class LeaderUnavailable(NodeUnreachable):
+    """A process has found no leader to which it could forward a request. The request has had no effect."""
+
+    retryable = True
 
 
 class ImageUnavailable(ProviderError):

@@ -30,9 +30,10 @@ from iarnet.providers.base import Provider
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.connection_limits import raise_descriptor_limit
-from iarnet.runtime.fence import Fence
 from iarnet.runtime.local_health import NodeEventLoop
 from workers import pools
+from workers.adapters.analysis import create_source_store
+from workers.adapters.follower import open_follower_context
 from workers.adapters.local import open_local_adapters
 from workers.adapters.node import NodeAdapters, open_node_adapters
 from workers.adapters.process import ProcessAdapters, open_process_adapters
@@ -41,6 +42,7 @@ from workers.process import data_directory, node_mode, roles
 from workers.process.api_certificates import generate_certificate
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
 from workers.process.exposure import EXPOSURE_HINT, describe_exposure
+from workers.process.forwarding_server import run_forwarding_server, run_leader_api
 from workers.process.grpc_server import GrpcServers, LateApiContext, run_in_background
 from workers.process.leadership import Term
 from workers.process.node_mode import NodeEnvironment
@@ -129,13 +131,18 @@ async def run_node(
         process = await open_process_adapters(stack, settings, role, environment, utc_now)
         if settings.is_self_signed:
             await asyncio.to_thread(generate_certificate, settings, utc_now())
+        follower = await open_follower_context(stack, process) if process.internal and role != "worker" else None
         await stack.enter_async_context(process.leadership.run())
         ready: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-        life = asyncio.create_task(_lead_or_follow(process, extra_providers, ready))
+        life = asyncio.create_task(_lead_or_follow(process, follower, extra_providers, ready))
         try:
             await asyncio.wait(list[asyncio.Future[Any]]((ready, life)), return_when=asyncio.FIRST_COMPLETED)
             if ready.done():
-                yield RunningNode(ready.result(), process.token, life)
+                url = ready.result()
+                if follower and process.internal:
+                    server = run_forwarding_server(process.settings, follower, role, process.internal)
+                    url = await _serve_api(stack, settings, server)
+                yield RunningNode(url, process.token, life)
                 log.info("stopping")
         finally:
             process.leadership.stop()
@@ -170,9 +177,12 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
 
 
 async def _lead_or_follow(
-    process: ProcessAdapters, extra_providers: Sequence[Provider], ready: asyncio.Future[str]
+    process: ProcessAdapters,
+    follower: ApiContext | None,
+    extra_providers: Sequence[Provider],
+    ready: asyncio.Future[str],
 ) -> None:
-    """Lead whenever this process holds the lease, and otherwise follow. `ready` gets the API's first URL."""
+    """Lead whenever this process holds the lease, and otherwise follow. `ready` gets the first result of `_lead`."""
     leadership = process.leadership
 
     def report_ready(url: str) -> None:
@@ -183,50 +193,43 @@ async def _lead_or_follow(
     while not leadership.is_stopping:
         async with AsyncExitStack() as following:
             if leadership.term is None:
-                report_ready(await _follow(following, process))
+                if follower:
+                    await _follow(following, process, follower)
+                report_ready("")
             if (term := await leadership.wait_for_term()) is None:
                 return
-            try:
-                with term.fence.apply():
-                    async with AsyncExitStack() as leading:
-                        report_ready(await _lead(leading, following, process, term, extra_providers))
-                        await term.ended.wait()
-            except Exception as error:
-                is_outage = isinstance(error, (StoreUnavailable, PrerequisiteMissing, RPCError))
-                if not (term.fence.is_closed or (is_outage and ready.done())):
-                    raise
-                log.warning("leadership ended with an error", problem=repr(error))
-                await leadership.resign(has_failed=not term.ended.is_set())
-            else:
-                await leadership.resign()
+        try:
+            with term.fence.apply():
+                async with AsyncExitStack() as leading:
+                    report_ready(await _lead(leading, process, term, extra_providers))
+                    await term.ended.wait()
+        except Exception as error:
+            is_outage = isinstance(error, (StoreUnavailable, PrerequisiteMissing, RPCError))
+            if not (term.fence.is_closed or (is_outage and ready.done())):
+                raise
+            log.warning("leadership ended with an error", problem=repr(error))
+            await leadership.resign(has_failed=not term.ended.is_set())
+        else:
+            await leadership.resign()
 
 
-async def _follow(stack: AsyncExitStack, process: ProcessAdapters) -> str:
-    """Start what a follower runs until `stack` closes, and return the URL of its API, or "" for a worker."""
-    if process.role != "api":
-        return ""
-    settings = process.settings
-    local = await open_local_adapters(stack, process, Term(Fence(0)))
-    node = await open_node_adapters(stack, local, await _connect_temporal(stack, settings, 0))
-    domains, api = [wire(node) for wire in _WIRING_FUNCTIONS], LateApiContext()
-    await enter_stage(stack, node.runner, domains, "process")
-    await stack.enter_async_context(run_in_background(create_grpc_servers(node, api).serve_analysis(), "gRPC server"))
-    registry = await stack.enter_async_context(open_service_registry(settings, node.store, node.runner, node.clock))
-    api.context = create_api_context(node, registry)
-    return await _serve_api(stack, node, api.context)
+async def _follow(stack: AsyncExitStack, process: ProcessAdapters, context: ApiContext) -> None:
+    """Serve gRPC and the exposed services until `stack` closes. They need only the store and Temporal."""
+    settings, own, api = process.settings, process.leadership.process, LateApiContext()
+    sources = create_source_store(settings, context.secrets, settings.workspace_dir, context.store)
+    servers = create_grpc_servers(settings, context, sources, api)
+    await stack.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
+    if own.engine_id != process.leadership.table.node.engine_id:
+        # Otherwise, the registry would take this machine's loopback ports for those of `local-docker`.
+        settings = settings.model_copy(update={"node_name": own.name})
+    opening = open_service_registry(settings, context.store, context.controllers, context.clock)
+    api.context = replace(context, service_registry=await stack.enter_async_context(opening))
 
 
 async def _lead(
-    stack: AsyncExitStack,
-    following: AsyncExitStack,
-    process: ProcessAdapters,
-    term: Term,
-    extra_providers: Sequence[Provider],
+    stack: AsyncExitStack, process: ProcessAdapters, term: Term, extra_providers: Sequence[Provider]
 ) -> str:
-    """Start the whole node until `stack` closes, and return the URL of its API, or "" for a worker.
-
-    `following` holds the ports of a follower. It is closed just before the leader needs them.
-    """
+    """Start the whole node until `stack` closes. Return the URL of its API, or "" if it can have other processes."""
     settings = process.settings
     log.info("leading", epoch=term.fence.epoch, process=process.leadership.process.name)
     local = await open_local_adapters(stack, process, term)
@@ -240,15 +243,18 @@ async def _lead(
     health_watches = await _recover(node, recovery)
     await enter_stage(stack, node.runner, domains, "recovered")
     api = LateApiContext()
-    servers = create_grpc_servers(node, api)
+    servers = create_grpc_servers(settings, node, node.sources, api)
     await stack.enter_async_context(await asyncio.to_thread(_create_network, node, domains, servers))
     await enter_stage(stack, node.runner, domains, "network")
     await enter_stage(stack, node.runner, domains, "api")
     await node.supervisor.wait_for_host_providers()
     registry = await stack.enter_async_context(open_service_registry(settings, node.store, node.runner, node.clock))
     api.context = create_api_context(node, registry)
-    await following.aclose()
-    url = "" if process.role == "worker" else await _serve_api(stack, node, api.context)
+    url = ""
+    if process.internal:
+        await stack.enter_async_context(run_leader_api(settings, api.context, process.internal, term.fence))
+    else:
+        url = await _serve_api(stack, settings, run_api_server(settings, api.context, process.role))
     # Health watches are recovered last: there are many, and they are rarely busy.
     stack.callback(asyncio.create_task(recovery.recover_slowly(health_watches)).cancel)
     return url
@@ -318,9 +324,8 @@ def _create_network(
     return open_network(node.settings, node.store, servers, node.clock, node.network, node.peer_providers.refresh)
 
 
-async def _serve_api(stack: AsyncExitStack, node: NodeAdapters, context: ApiContext) -> str:
-    """Serve the HTTP API until the stack closes, and return its URL."""
-    settings = node.settings
-    url = await stack.enter_async_context(run_api_server(settings, context, node.role))
+async def _serve_api(stack: AsyncExitStack, settings: Settings, server: AbstractAsyncContextManager[str]) -> str:
+    """Run a server of the HTTP API until the stack closes, and return its URL."""
+    url = await stack.enter_async_context(server)
     stack.enter_context(publish_address(settings.address_file, url))
     return url

@@ -62,6 +62,11 @@ _NOT_BUILT_PAGE = """<!doctype html>
 """
 
 
+def is_console_request(scope: Scope) -> bool:
+    """Return whether a request is for the console's files."""
+    return bool(scope["type"] == "http" and (scope["path"] in ("/", "/ui") or scope["path"].startswith(_PREFIX)))
+
+
 class ConsoleMiddleware:
     """ASGI middleware that responds to `/` and to everything under `/ui/`, and passes other requests on."""
 
@@ -73,8 +78,7 @@ class ConsoleMiddleware:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle a request for the console."""
-        is_console = scope["type"] == "http" and (scope["path"] in ("/", "/ui") or scope["path"].startswith(_PREFIX))
-        await (self._serve_compressed if is_console else self._app)(scope, receive, send)
+        await (self._serve_compressed if is_console_request(scope) else self._app)(scope, receive, send)
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
         response = await self._create_response(Request(scope))

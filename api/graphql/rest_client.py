@@ -11,6 +11,7 @@ from starlette.requests import HTTPConnection
 from starlette.routing import Match
 from starlette.types import Scope
 
+from api.entry_point import ENTRY_POINT_KEY, get_entry_point
 from api.errors import ProblemDetails
 from api.in_process import call_in_process, create_scope
 from api.middleware.auth import read_subprotocol_token
@@ -87,6 +88,7 @@ class RestClient:
             "scheme": "https" if outer.url.is_secure else "http",
             "client": outer.scope.get("client"),
             "server": outer.scope.get("server"),
+            ENTRY_POINT_KEY: get_entry_point(outer.scope),
         }
         route = next((each for each in outer.app.routes if each.matches(scope)[0] is Match.FULL), None)
         if getattr(route, "operation_id", None) != request.operation:

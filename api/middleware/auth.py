@@ -21,6 +21,7 @@ from starlette.requests import HTTPConnection
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from api.access import Authenticator, compare_tokens
+from api.entry_point import get_entry_point
 from api.errors import problem_response
 from api.middleware.audit import admit_request
 from api.middleware.connection_limits import mark_authenticated
@@ -78,7 +79,8 @@ class AuthMiddleware:
     async def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
         if isinstance(forwarded := request.scope.get(FORWARDED_PRINCIPAL_KEY), Principal):
             return forwarded
-        if error := check_host(request, self.allowed_hosts) or check_origin(request):
+        allowed_hosts = (get_entry_point(request.scope) or self).allowed_hosts
+        if error := check_host(request, allowed_hosts) or check_origin(request):
             return error
         if request.scope["path"] in self.public_paths:
             return ANONYMOUS
@@ -92,14 +94,8 @@ class AuthMiddleware:
         return principal
 
     async def _identify_principal(self, request: HTTPConnection) -> Principal | None:
-        scheme, _, presented = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() == "bearer" and (principal := await self.authenticate(presented.strip())):
-            return principal
-        if request.scope["type"] == "websocket":
-            return await self.authenticate(read_subprotocol_token(request.scope))
-        if request.scope["method"] != "GET":
-            return None
-        if principal := await self.authenticate(request.query_params.get("token", "")):
+        principal = await authenticate_token(request, self.authenticate)
+        if principal or request.scope.get("method") != "GET":
             return principal
         cookie = request.cookies.get(DOCS_COOKIE, "")
         has_cookie = compare_tokens(cookie, self._docs_key()) or compare_tokens(cookie, self._users_docs_key)
@@ -120,6 +116,16 @@ class AuthMiddleware:
             await send(message)
 
         return with_cookie
+
+
+async def authenticate_token(request: HTTPConnection, authenticate: Authenticator) -> Principal | None:
+    """Return the holder of the token in a request's header, subprotocol or query. Raises as `authenticate`."""
+    scheme, _, presented = request.headers.get("authorization", "").partition(" ")
+    if scheme.lower() == "bearer" and (principal := await authenticate(presented.strip())):
+        return principal
+    if request.scope["type"] == "websocket":
+        return await authenticate(read_subprotocol_token(request.scope))
+    return await authenticate(request.query_params.get("token", "")) if request.scope["method"] == "GET" else None
 
 
 def check_host(request: HTTPConnection, allowed_hosts: tuple[str, ...]) -> Forbidden | None:

@@ -5,6 +5,7 @@ from typing import Annotated
 from fastapi import APIRouter, Depends, Path
 from pydantic import ConfigDict
 
+from api.context import require_leader
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import SelectedProjectDep, get_project, require
@@ -31,10 +32,7 @@ class AdoptBody(Value):
 
 
 async def _get_adoption(context: ContextDep) -> AdoptionService:
-    if context.adoption is None:
-        hint = "Use the API of a node that was started with `iarnet up`."
-        raise Conflict("This process serves only the API, so it cannot adopt.", where="adoptions", hint=hint)
-    return context.adoption
+    return require_leader(context.adoption)
 
 
 @router.get(

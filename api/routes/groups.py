@@ -7,6 +7,7 @@ from typing import Annotated
 from fastapi import APIRouter, Depends, Response
 from pydantic import Field
 
+from api.context import require_leader
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
@@ -49,10 +50,7 @@ class GroupInvitationBody(Value):
 
 
 async def _get_groups(context: ContextDep) -> GroupService:
-    if context.groups is None:
-        hint = "Use the API of a node that was started with `iarnet up`."
-        raise Conflict("This process serves only the API, so it is in no group.", where="groups", hint=hint)
-    return context.groups
+    return require_leader(context.groups)
 
 
 _GroupsDep = Annotated[GroupService, Depends(_get_groups)]

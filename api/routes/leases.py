@@ -4,6 +4,7 @@ from typing import Annotated
 
 from fastapi import APIRouter, Depends
 
+from api.context import require_leader
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
@@ -25,10 +26,7 @@ class LeaseList(Value):
 
 
 async def _get_leases(context: ContextDep) -> LeaseService:
-    if context.leases is None:
-        hint = "Use the API of a node that was started with `iarnet up`."
-        raise Conflict("This process serves only the API, so it grants no leases.", where="leases", hint=hint)
-    return context.leases
+    return require_leader(context.leases)
 
 
 _LeasesDep = Annotated[LeaseService, Depends(_get_leases)]

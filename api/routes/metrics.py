@@ -48,7 +48,9 @@ async def get_metrics(
         stored = await _render_stored_metrics(context, principal, projects)
     host = node_metrics.build_host_families(await context.host.get_usage(context.clock))
     controllers = node_metrics.build_controller_families(context.controllers.list_statuses())
-    node = node_metrics.render_families([*host, *controllers, node_metrics.build_store_family(up=bool(stored))])
+    processes = node_metrics.build_process_families(table) if (table := context.get_process_table()) else ()
+    store_up = node_metrics.build_store_family(up=bool(stored))
+    node = node_metrics.render_families([*host, *controllers, *processes, store_up])
     return PlainTextResponse(node + stored + text, media_type=METRICS_CONTENT_TYPE)
 
 

@@ -6,6 +6,7 @@ from typing import Annotated
 from fastapi import APIRouter, Depends
 from pydantic import Field
 
+from api.context import require_leader
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
@@ -106,14 +107,8 @@ class RemoteAccessBody(Value):
 
 
 async def get_membership(context: ContextDep) -> Membership:
-    """Return the node's membership. Raises `Conflict` in a process that runs no network."""
-    if context.membership is None:
-        raise Conflict(
-            "This process serves only the API and cannot be part of a network.",
-            where="iarnet node api",
-            hint="Send the request to a node that was started with `iarnet up`.",
-        )
-    return context.membership
+    """Return the node's membership. Raises as `require_leader`."""
+    return require_leader(context.membership)
 
 
 MembershipDep = Annotated[Membership, Depends(get_membership)]

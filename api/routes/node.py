@@ -3,8 +3,10 @@
 from fastapi import APIRouter, Request
 
 from api.deps import ContextDep, TemporalUiDep
+from api.entry_point import get_entry_point
 from api.errors import error_responses
 from api.permissions import require
+from api.views.processes import ProcessesView, build_processes_view
 from iarnet import __version__
 from iarnet.config.sections import is_loopback
 from iarnet.models.base import Timestamp, Value
@@ -15,9 +17,9 @@ router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_respons
 class NodeIdentity(Value):
     """Node identity. `owner` is the `iarnet.owner` label of its resources.
 
-    `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
-    console's page that opens Temporal's web UI, and is empty unless the caller may use it. `public_url` is
-    the URL of the API for other machines, and is empty if the node knows no better one than the caller's.
+    `id` is derived from the node's key. `temporal_ui` is the console's page that opens Temporal's web UI, and is
+    empty unless the caller may use it. `public_url` is the URL of the API for other machines, and is empty if the
+    node knows no better one than the caller's. `processes` is null unless PostgreSQL and Temporal are shared.
     """
 
     id: str
@@ -31,6 +33,7 @@ class NodeIdentity(Value):
     public_url: str
     temporal_ui: str
     time: Timestamp
+    processes: ProcessesView | None = None
 
 
 @router.get("", operation_id="getNode", summary="Get node information", dependencies=[require("node.read", "node")])
@@ -48,6 +51,7 @@ async def get_node(request: Request, context: ContextDep, temporal_ui: TemporalU
         public_url=await _find_public_url(request, context),
         temporal_ui=temporal_ui,
         time=context.clock(),
+        processes=build_processes_view(table) if (table := context.get_process_table()) else None,
     )
 
 
@@ -55,4 +59,4 @@ async def _find_public_url(request: Request, context: ContextDep) -> str:
     if context.load_console_host and (host := await context.load_console_host()):
         return (await context.store.domains.get(host)).url
     # Any other address may be that of a reverse proxy.
-    return context.public_url if is_loopback(request.url.hostname or "") else ""
+    return (get_entry_point(request.scope) or context).public_url if is_loopback(request.url.hostname or "") else ""

@@ -20,6 +20,7 @@ from iarnet.models.deployment import DeploymentStatus
 from iarnet.models.host import HostUsage
 from iarnet.models.instance import InstanceRecord
 from iarnet.models.network import Peer, PeerStatus
+from iarnet.models.node_process import ProcessStatus, ProcessTable
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskKind
@@ -52,6 +53,14 @@ def build_controller_families(statuses: Sequence[ControllerStatus]) -> Iterator[
     failing, errors = (((s.name,), s.is_failing) for s in statuses), (((s.name,), s.errors) for s in statuses)
     yield _gauge("controller_failing", "Whether a controller keeps failing.", ("controller",), failing)
     yield _counter("controller_errors", "Failed passes of a controller.", ("controller",), errors)
+
+
+def build_process_families(table: ProcessTable) -> Iterator[Metric]:
+    """Yield the metrics of the processes of a node that can have several."""
+    counts = Counter(map(table.get_status, table.processes))
+    rows = (((status,), counts[status]) for status in get_args(ProcessStatus))
+    yield _gauge("processes", "Processes of the node.", ("status",), rows)
+    yield _gauge("leader_epoch", "Increases whenever a process becomes the leader.", (), [((), table.lease.epoch)])
 
 
 def build_model_families(usage: Sequence[ModelUsage]) -> Iterator[Metric]:

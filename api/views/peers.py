@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from pydantic import Field
 
-from api.context import ApiContext
+from api.context import ApiContext, require_leader
 from iarnet.errors import Conflict, IarnetError, NotFound
 from iarnet.models.base import Value
 from iarnet.models.network import LIVE_STATUSES, NodeInfo, NodeLoad, Peer, PeerStatus
@@ -80,14 +80,8 @@ class Topology(Value):
 
 
 def require_network(context: ApiContext) -> NetworkControl:
-    """Return the node's network, or raise `Conflict` in a process that serves only the API."""
-    if context.network is None:
-        raise Conflict(
-            "This process serves only the API, and has no peers.",
-            where=context.node,
-            hint="Send the request to a node that was started with `iarnet up`.",
-        )
-    return context.network
+    """Return the node's network. Raises as `require_leader`."""
+    return require_leader(context.network)
 
 
 async def list_peers(context: ApiContext) -> PeerList:

@@ -111,6 +111,11 @@ class Settings(Value):
     peer_listen_addr: ListenAddressOrNone = Field(
         default=":50051", description="listen address of the gRPC services; `none` accepts no connections"
     )
+    internal_listen_addr: ListenAddress = Field(
+        default=":0",
+        description="address at which the other processes of a node on PostgreSQL reach this one; without a "
+        "host, the one from which it reaches the database; port 0 is a free one",
+    )
     respawn: bool = Field(default=True, description="restart the node automatically if it is killed (Linux only)")
     insecure_listen: bool = Field(
         default=False, description="bind addresses without a host to all interfaces, even without TLS"
@@ -213,6 +218,11 @@ class Settings(Value):
     def api_address(self) -> SocketAddress:
         """The API's listen address. Without a host, it is loopback unless TLS or `insecure_listen` is enabled."""
         return self._resolve_listen_address(self.listen_addr, tls_enabled=self.tls.enabled)
+
+    @property
+    def api_hosts(self) -> tuple[str, ...]:
+        """The names that the API accepts in the `Host` header besides loopback. Some may be empty."""
+        return (*self.allowed_hosts, self.public_host, self.console_host, self.api_address.host)
 
     @property
     def link_host(self) -> str:

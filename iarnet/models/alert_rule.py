@@ -53,6 +53,7 @@ Metric = Literal[
     "peer_down",
     "provider_down",
     "controller_failing",
+    "process_down",
 ]
 
 
@@ -72,6 +73,7 @@ METRIC_DEFINITIONS: dict[Metric, MetricDefinition] = dict.fromkeys(get_args(Metr
     "host_memory_percent": MetricDefinition("node", 100),
     "controller_failing": MetricDefinition("node", 1),
     "peer_down": MetricDefinition("node", 1),
+    "process_down": MetricDefinition("node", 1),
     "provider_down": MetricDefinition("node", 1),
 }
 

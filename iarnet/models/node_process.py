@@ -1,5 +1,6 @@
 """The processes of a node, and the lease that makes one of them its leader; see decision 0342."""
 
+from collections import Counter
 from datetime import datetime, timedelta
 from typing import Literal
 
@@ -7,6 +8,8 @@ from iarnet.models.base import Value
 
 ProcessRole = Literal["node", "api", "worker"]
 """The command of a process: `iarnet up`, `iarnet node api` or `iarnet node worker`. An `api` process never leads."""
+
+ProcessStatus = Literal["leader", "follower", "lost"]
 
 HEARTBEAT_INTERVAL_S = 1.0
 LEASE_DURATION_S = 8.0
@@ -26,6 +29,7 @@ class NodeProcess(Value):
         key_id: A fingerprint of its encryption key.
         token_id: A fingerprint of its API token.
         is_candidate: Whether it is ready to take the lead.
+        directory_ids: Identifies each directory that a leader needs, by its setting. Empty if it never leads.
         heartbeat_at: The time of its last heartbeat, by the database's clock. On SQLite, that is its start.
         is_leader: Whether it holds the lease.
     """
@@ -41,6 +45,7 @@ class NodeProcess(Value):
     key_id: str = ""
     token_id: str = ""
     is_candidate: bool = False
+    directory_ids: dict[str, str] = {}
     started_at: datetime
     heartbeat_at: datetime
     is_leader: bool = False
@@ -98,3 +103,14 @@ class ProcessTable(Value):
     def running(self) -> tuple[NodeProcess, ...]:
         """The processes with a recent heartbeat."""
         return tuple(process for process in self.processes if not process.is_lost(self.read_at))
+
+    def get_status(self, process: NodeProcess) -> ProcessStatus:
+        """Return the status of one of the processes."""
+        if process.is_lost(self.read_at):
+            return "lost"
+        return "leader" if process.is_leader else "follower"
+
+    def list_unshared_directories(self) -> tuple[str, ...]:
+        """Return the settings that name different directories in the processes that can lead."""
+        ids = sorted({item for process in self.running for item in process.directory_ids.items()})
+        return tuple(key for key, count in Counter(key for key, _ in ids).items() if count > 1)

@@ -40,6 +40,12 @@ LOCAL_CLUSTER_ID = "local-kubernetes"
 MACHINE_POOL_LABEL = "cloud-pool"
 """The label of a cloud machine's provider that names the pool which has created it."""
 
+RELAY_SCHEME = "process"
+"""The scheme in the URL of an engine that the leader reaches through another process of the node."""
+
+ENGINE_ID_KEY = "engine_id"
+"""The key of `ProviderRegistration.config` under which a node with several processes records a Docker engine's ID."""
+
 _Port = Annotated[int, Field(ge=1, le=65535)]
 
 
@@ -258,6 +264,11 @@ class ProviderRegistration(Value):
     labels: dict[str, str] = {}
     attributes: StrictAttributes = ProviderAttributes()
     limits: Annotated[ProviderLimits | None, BeforeValidator(_require_numbers)] = None
+
+    @property
+    def is_relayed(self) -> bool:
+        """Whether it is the engine of one of the node's processes, which the leader has registered."""
+        return self.url.startswith(f"{RELAY_SCHEME}://")
 
     @property
     def secret_prefix(self) -> str:

@@ -20,8 +20,11 @@ READY_TIMEOUT_S = 60
 
 
 @contextmanager
-def temporary_cluster() -> Iterator[str]:
-    """Start a cluster and yield its URL without a database. Skips without PostgreSQL; in CI that is a failure."""
+def temporary_cluster(host: str = "127.0.0.1") -> Iterator[str]:
+    """Start a cluster and yield its URL without a database. Skips without PostgreSQL; in CI that is a failure.
+
+    `host` may be the machine's address on the link to test hosts. The cluster trusts all of them.
+    """
     if not (BIN / "initdb").exists():
         skip_missing(f"PostgreSQL in {BIN} (install postgresql-15 or set IARNET_TEST_POSTGRES)")
     directory = Path(tempfile.mkdtemp(prefix="iarnet-postgres-"))
@@ -43,13 +46,15 @@ def temporary_cluster() -> Iterator[str]:
         ]
         subprocess.run(initdb, user=user, cwd=directory, check=True, stdout=subprocess.DEVNULL)
         port = find_free_port()
-        settings = [f"port={port}", "listen_addresses=127.0.0.1", f"unix_socket_directories={directory}", "fsync=off"]
+        (directory / "data" / "pg_hba.conf").write_text("local all all trust\nhost all all samenet trust\n")
+        hosts = ",".join({"127.0.0.1", host})
+        settings = [f"port={port}", f"listen_addresses={hosts}", f"unix_socket_directories={directory}", "fsync=off"]
         options = [argument for setting in settings for argument in ("-c", setting)]
         with (directory / "log").open("w") as log:
             server = subprocess.Popen([BIN / "postgres", "-D", data, *options], user=user, cwd=directory, stderr=log)
         try:
             _wait_until_ready(server, port, directory / "log")
-            yield f"postgresql://iarnet@127.0.0.1:{port}"
+            yield f"postgresql://iarnet@{host}:{port}"
         finally:
             server.send_signal(2)  # SIGINT: fast shutdown
             server.wait(READY_TIMEOUT_S)

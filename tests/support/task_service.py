@@ -12,7 +12,7 @@ from workers.adapters.tasks import create_task_service
 
 
 def add_task_service(context: ApiContext, data_dir: Path, **task_settings: object) -> ApiContext:
-    """Return the context with the task service of a process that serves only the API, so that tasks stay queued."""
+    """Return the context with a task service without a dispatcher, so that tasks stay queued."""
     tasks = create_task_service(
         Settings(data_dir=data_dir, node_name=context.node, tasks=task_settings),
         context.temporal,

@@ -1,15 +1,15 @@
 """The adapters that a node opens before it connects to Temporal, so that its gateway does not wait for that."""
 
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from secrets import token_hex
 
 from api.rate_limits import RateLimiter
 from iarnet.access.audit.log import AuditLog
+from iarnet.config.sections import parse_address
 from iarnet.config.settings import Settings
 from iarnet.data.resources.catalog import ResourceCatalog, load_catalog
-from iarnet.models.node_process import ProcessRole
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.node_log import logging
@@ -55,7 +55,6 @@ class LocalAdapters:
     """
 
     settings: Settings
-    role: ProcessRole
     leadership: Leadership
     term: Term
     environment: NodeEnvironment
@@ -85,7 +84,7 @@ class LocalAdapters:
 
 async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, term: Term) -> LocalAdapters:
     """Open the fenced store, the registry of providers and the gateways until `stack` closes."""
-    settings, role, environment, clock = process.settings, process.role, process.environment, process.clock
+    settings, environment, clock = process.settings, process.environment, process.clock
     store, token, secrets_key = _open_leader_store(stack, process, term), process.token, process.secrets_key
     owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
     secrets = EncryptedSecretStore(store.secrets, secrets_key, store.secret_usage)
@@ -95,11 +94,13 @@ async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, t
     audit = AuditLog(store.audit, clock, secrets_key=secrets_key, token=token)
     stack.push_async_callback(audit.aclose)
 
-    network = NetworkHandle(will_start=role != "api")
+    network = NetworkHandle(will_start=True)
     sources = create_source_store(settings, secrets, settings.workspace_dir, store)
     clusters = NodeClusters(settings, owner, secrets, environment.service_account)
     check_host_directories(settings, environment.config_files)
     docker = _build_docker_options(settings, store, secrets)
+    if process.internal:
+        docker = replace(docker, open_relay=process.internal.relays.open_socket)
     providers = ProviderRegistry(
         node=settings.node_name, owner=owner, secrets=secrets, docker=docker, factories={"kubernetes": clusters}
     )
@@ -116,17 +117,17 @@ async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, t
         get_node_id=network.get_node_id,
         is_revoked=network.is_revoked,
         relays=relays,
+        process_host=parse_address(process.internal.address).host if process.internal else "",
         serves_domains=settings.gateway.enabled,
     )
     remote_gateways = RemoteGateways(settings, store, secrets, gateways, clock, mesh)
     stack.push_async_callback(remote_gateways.aclose)
-    if not process.leadership.is_alone and term.has_local_engine and role != "api":
+    if not process.leadership.is_alone and term.has_local_engine:
         await stack.enter_async_context(replace_local_envoy(settings, process.store))
     opening = open_local_gateway(settings, store, secrets, mesh, has_engine=term.has_local_engine)
     gateways.add(docker.local_id, await stack.enter_async_context(opening))
     return LocalAdapters(
         settings=settings,
-        role=role,
         leadership=process.leadership,
         term=term,
         environment=environment,
@@ -157,7 +158,7 @@ async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, t
 
 def _open_leader_store(stack: AsyncExitStack, process: ProcessAdapters, term: Term) -> SqlStore:
     leadership, epoch = process.leadership, term.fence.epoch
-    if not leadership.is_shared or process.role == "api":
+    if not leadership.is_shared:
         return process.store
     database = open_database(process.settings.database_url, leadership.process.id)
     stack.push_async_callback(database.aclose)

@@ -9,6 +9,7 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from secrets import token_hex
+from typing import TYPE_CHECKING
 
 from temporalio.api.workflowservice.v1 import DescribeNamespaceRequest
 
@@ -16,8 +17,9 @@ from iarnet import __version__
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, ProviderError
 from iarnet.models.node_process import NodeProcess, NodeRecord, ProcessRole, ProcessTable
+from iarnet.models.provider import ENGINE_ID_KEY
 from iarnet.monitoring.node_log import logging
-from iarnet.providers.docker_engine.client import connect_docker_engine
+from iarnet.providers.docker_engine.client import read_engine_id
 from iarnet.runtime.controllers import IDLE_S, Controller, ControllerRunner
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
 from iarnet.store.base import Clock
@@ -26,7 +28,11 @@ from iarnet.store.sql import SqlStore
 from workers.process import data_directory, node_mode
 from workers.process.leadership import Leadership
 from workers.process.node_mode import NodeEnvironment
+from workers.process.shared_directories import identify_directories
 from workers.temporal.client import connect_temporal
+
+if TYPE_CHECKING:
+    from workers.adapters.internal import InternalAdapters
 
 _ENGINE_TIMEOUT_S, _ENGINE_RETRY_INTERVAL_S = 5.0, 2.0
 # Longer than the lease, because no process sends heartbeats while the database restarts.
@@ -52,6 +58,7 @@ class ProcessAdapters:
         token: The API token.
         secrets_key: The encryption key, which all processes of the node share.
         store: Not fenced. A leader has a store of its own, so that its work cannot delay the heartbeats.
+        internal: None if the node can have no other process.
     """
 
     settings: Settings
@@ -62,6 +69,7 @@ class ProcessAdapters:
     secrets_key: bytes = field(repr=False)
     store: SqlStore
     leadership: Leadership
+    internal: "InternalAdapters | None" = None
 
 
 async def open_process_adapters(
@@ -71,6 +79,7 @@ async def open_process_adapters(
 
     Raises:
         InvalidConfig: A running process of the node has another Temporal server, key or token.
+        PortTaken: The address of the internal listener is in use.
     """
     id = _derive_process_id(settings)
     store = await open_store(settings.database_url, clock, process_id=id)
@@ -95,10 +104,17 @@ async def open_process_adapters(
         await secrets.check()
         logging.configure_logging(settings.logging, secrets.redact, token)
     is_alone = not (settings.shares_store and settings.temporal.address)
+    if is_alone and settings.internal_listen_addr != Settings.model_fields["internal_listen_addr"].default:
+        raise InvalidConfig(
+            "`internal_listen_addr` has no effect, because this node can have no other process.",
+            where="internal_listen_addr",
+            hint="Remove the setting, or set both database_url and temporal.address to shared servers.",
+        )
     node = await store.processes.initialize_node(NodeRecord(name=settings.node_name), replace=is_alone)
     table = await store.processes.read()
     leadership = Leadership(store.processes, process, table, is_shared=settings.shares_store, is_alone=is_alone)
-    await _watch_engine(stack, leadership, store, node_mode.list_docker_urls(settings))
+    internal = None if is_alone else await _open_internal(stack, settings, leadership, store, key)
+    await _watch_engine(stack, leadership, store, node_mode.list_docker_urls(settings), internal)
     return ProcessAdapters(
         settings=settings.model_copy(update={"node_name": node.name}),
         role=role,
@@ -108,6 +124,7 @@ async def open_process_adapters(
         secrets_key=key,
         store=store,
         leadership=leadership,
+        internal=internal,
     )
 
 
@@ -124,15 +141,26 @@ def require_same_node(process: NodeProcess, table: ProcessTable) -> None:
                 )
 
 
-async def _read_engine_id(urls: Sequence[str]) -> str:
-    """Return the ID of the first Docker engine that answers, or an empty string."""
+async def _open_internal(
+    stack: AsyncExitStack, settings: Settings, leadership: Leadership, store: SqlStore, key: bytes
+) -> "InternalAdapters":
+    # Imported lazily: a node on SQLite resumes its work before it loads the web server.
+    from workers.adapters.internal import open_internal_adapters
+
+    internal = await open_internal_adapters(stack, settings, store.processes, key)
+    leadership.publish(address=internal.address)
+    if leadership.process.role != "api":
+        leadership.publish(directory_ids=await asyncio.to_thread(identify_directories, settings))
+    return internal
+
+
+async def _find_engine(urls: Sequence[str]) -> tuple[str, str]:
+    """Return the ID and the URL of the first Docker engine that answers, or two empty strings."""
     for url in urls:
         with suppress(ProviderError, TimeoutError):
-            async with asyncio.timeout(_ENGINE_TIMEOUT_S), connect_docker_engine(url) as engine:
-                info = await engine.query(lambda client: client.info())
-            # Before Docker 23, the ID was the fingerprint of a key that all engines of a machine share.
-            return f"{info['ID']}:{info['DockerRootDir']}" if ":" in info["ID"] else str(info["ID"])
-    return ""
+            async with asyncio.timeout(_ENGINE_TIMEOUT_S):
+                return await read_engine_id(url), url
+    return "", ""
 
 
 def _derive_process_id(settings: Settings) -> str:
@@ -158,14 +186,23 @@ async def _identify_temporal(settings: Settings, process_id: str) -> str:
         return (await temporal.client.workflow_service.describe_namespace(request)).namespace_info.id
 
 
-async def _watch_engine(stack: AsyncExitStack, leadership: Leadership, store: SqlStore, urls: Sequence[str]) -> None:
+async def _watch_engine(
+    stack: AsyncExitStack,
+    leadership: Leadership,
+    store: SqlStore,
+    urls: Sequence[str],
+    internal: "InternalAdapters | None",
+) -> None:
     """Publish the ID of this process's engine once it answers. The first process to do so defines `local-docker`."""
 
     async def identify() -> float | None:
-        if not (engine_id := await _read_engine_id(urls)):
+        engine_id, url = await _find_engine(urls)
+        if not engine_id:
             return None
-        registered = {each.id for each in await store.providers.list_registrations()}
-        if leadership.process.role != "api" and f"docker-{leadership.process.name}" not in registered:
+        if internal:
+            internal.engine.id, internal.engine.url = engine_id, url
+        registered = {each.config.get(ENGINE_ID_KEY) for each in await store.providers.list_registrations()}
+        if leadership.process.role != "api" and engine_id not in registered:
             await store.processes.initialize_node(NodeRecord(engine_id=engine_id), replace=leadership.is_alone)
         leadership.publish(engine_id=engine_id)
         return IDLE_S

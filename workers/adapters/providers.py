@@ -149,6 +149,12 @@ class ProviderSupervisor:
                     await self.providers.update(registration)
         await self.monitors.measure(provider_id)
 
+    async def reconnect(self, provider_id: str) -> None:
+        """Create a provider again from its stored registration. Its instances and gateway keep running."""
+        async with self._lock:
+            await self._undo_attach(provider_id)
+        await self._restore()
+
     async def remove(self, provider_id: str) -> None:
         """Unregister a provider. If it is unreachable, the records of its instances are deleted too.
 

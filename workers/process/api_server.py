@@ -4,8 +4,9 @@ import asyncio
 import contextlib
 import errno
 import socket
+import ssl
 import sys
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
@@ -38,6 +39,8 @@ log = structlog.get_logger()
 
 # asyncio allocates this for each TLS connection, before the handshake.
 _TLS_BUFFER_BYTES = 256 * 1024
+# A follower opens a connection for each change and stream, so a burst of requests is one of handshakes.
+_INTERNAL_MEMORY_BYTES = 1024 * _TLS_BUFFER_BYTES
 _LOCALHOST_ADDRESSES = ("0.0.0.0", "::", "127.0.0.1", "::1")
 _OTHER_LOOPBACK = {"0.0.0.0": "::1", "127.0.0.1": "::1", "localhost": "::1", "::1": "127.0.0.1"}
 
@@ -51,8 +54,12 @@ class _Server(uvicorn.Server):
 
 
 @asynccontextmanager
-async def run_api_server(settings: Settings, services: ApiContext, role: ProcessRole) -> AsyncIterator[str]:
+async def run_api_server(
+    settings: Settings, services: ApiContext, role: ProcessRole, forward: Callable[["FastAPI"], ASGIApp] | None = None
+) -> AsyncIterator[str]:
     """Serve the API for the duration of the block, and yield its base URL.
+
+    If `services` are not the leader's, `forward` wraps their application in one that passes requests to the leader.
 
     Raises:
         PortTaken: The listen address cannot be bound.
@@ -77,18 +84,27 @@ async def run_api_server(settings: Settings, services: ApiContext, role: Process
             await stack.enter_async_context(services.controllers.run(console.controller))
             services = replace(services, load_console_host=console.load_host)
         app, ui_proxy = await asyncio.to_thread(_create_apps, services)
+        api = forward(app) if forward else app
         await stack.enter_async_context(_serve_grpc_proxy(settings, services, grpc_listener, console))
 
         async def route_by_port(scope: Scope, receive: Receive, send: Send) -> None:
-            await (app if scope["server"][1] == address.port else ui_proxy)(scope, receive, send)
+            await (api if scope["server"][1] == address.port else ui_proxy)(scope, receive, send)
 
         listeners = [listener, ui_listener] if ui_listener else [listener]
         await stack.enter_async_context(serve_http(settings, route_by_port, listeners, console=console))
         stack.push_async_callback(ui_proxy.aclose)
-        models = create_listener_controller(services.store, partial(_serve_workloads, settings, services, app))
-        await stack.enter_async_context(services.controllers.run(models))
+        if not forward:
+            await stack.enter_async_context(run_model_listener(settings, services, app))
         local = address._replace(host="localhost") if address.host in _LOCALHOST_ADDRESSES else address
         yield f"{'https' if settings.tls.enabled else 'http'}://{local}"
+
+
+def run_model_listener(
+    settings: Settings, services: ApiContext, app: ASGIApp
+) -> contextlib.AbstractAsyncContextManager[None]:
+    """Return a context during which the leader's application serves the model requests of workloads."""
+    serve = partial(_serve_workloads, settings, services, app)
+    return services.controllers.run(create_listener_controller(services.store, serve))
 
 
 @contextlib.contextmanager
@@ -173,8 +189,39 @@ async def serve_http(
     """Take over listening sockets, and serve an application on them for the duration of the block."""
     tls = settings.tls
     limiter = ConnectionLimiter(replace(limits, buffer_bytes=_TLS_BUFFER_BYTES) if tls.enabled else limits)
-    config = uvicorn.Config(
+    config = _load_config(
         ConnectionLimitMiddleware(app, limiter, settings.trusted_proxies),
+        ssl_ciphers=TLS_CIPHERS,
+        ssl_certfile=str(tls.cert_file) if tls.enabled else None,
+        ssl_keyfile=str(tls.key_file) if tls.enabled else None,
+    )
+    if config.ssl and console:
+        config.ssl.sni_callback = console.select_certificate
+    async with _run_server(config, limiter, listeners):
+        yield
+
+
+@asynccontextmanager
+async def serve_internal_http(app: ASGIApp, listener: socket.socket, tls: ssl.SSLContext) -> AsyncIterator[None]:
+    """Take over the socket of the internal listener, and serve an application on it for the duration of the block."""
+    from api.internal.envelope import MAX_HEAD_BYTES
+    from api.internal.transport import enable_keepalive
+
+    limiter = ConnectionLimiter(ConnectionLimits(buffer_bytes=_TLS_BUFFER_BYTES, memory_bytes=_INTERNAL_MEMORY_BYTES))
+    config = _load_config(
+        ConnectionLimitMiddleware(app, limiter, ()),
+        h11_max_incomplete_event_size=MAX_HEAD_BYTES,
+        # The answer to a ping would wait behind the messages that a slow reader has not taken.
+        ws_ping_interval=None,
+    )
+    config.ssl = tls
+    async with _run_server(config, limiter, [enable_keepalive(listener)]):
+        yield
+
+
+def _load_config(app: ASGIApp, **options: Any) -> uvicorn.Config:
+    config = uvicorn.Config(
+        app,
         log_config=None,
         access_log=False,
         lifespan="off",
@@ -186,13 +233,16 @@ async def serve_http(
         ws_per_message_deflate=False,
         ws=cast("type[asyncio.Protocol]", _create_websocket_protocol),
         timeout_graceful_shutdown=2,
-        ssl_ciphers=TLS_CIPHERS,
-        ssl_certfile=str(tls.cert_file) if tls.enabled else None,
-        ssl_keyfile=str(tls.key_file) if tls.enabled else None,
+        **options,
     )
     config.load()
-    if config.ssl and console:
-        config.ssl.sni_callback = console.select_certificate
+    return config
+
+
+@asynccontextmanager
+async def _run_server(
+    config: uvicorn.Config, limiter: ConnectionLimiter, listeners: Sequence[socket.socket]
+) -> AsyncIterator[None]:
     server = _Server(config)
     task = asyncio.create_task(server.serve(sockets=[limiter.wrap_listener(each) for each in listeners]))
     try:

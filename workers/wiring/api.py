@@ -6,10 +6,12 @@ from api.access import create_authenticator
 from api.context import ApiContext
 from iarnet.access.identity.verifier import CredentialVerifier
 from iarnet.analysis.service.project_paths import ProjectPathResolver
+from iarnet.config.settings import Settings
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.upload import UploadLimits
 from iarnet.network.base import NetworkControl
 from iarnet.sources.code_repository import GitCodeRepository
+from iarnet.sources.git import GitSourceStore
 from iarnet.traffic.domain_servers import DomainServerLookup
 from iarnet.traffic.service_registry.registry import ServiceRegistry
 from workers.adapters import analysis
@@ -21,7 +23,7 @@ from workers.temporal.database import check_database
 
 
 def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) -> ApiContext:
-    """Return the dependencies of the routes. The network must have started, if this process runs one."""
+    """Return the dependencies of the routes. The network must have started."""
     settings, supervisor, network = node.settings, node.supervisor, node.network.service
     providers = node.providers
     return ApiContext(
@@ -56,7 +58,7 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         inference=node.inference,
         groups=node.groups if network else None,
         membership=network.membership if network else None,
-        gateway=node.gateway if settings.gateway.enabled or node.role == "api" else None,
+        gateway=node.gateway if settings.gateway.enabled else None,
         domain_servers=DomainServerLookup(
             node.store,
             node.gateways.all,
@@ -70,12 +72,7 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
         https_port=settings.gateway.https_port,
         authority=node.issuers.get_ca_certificate,
         temporal_ui_socket=node.temporal_ui_socket,
-        allowed_hosts=(
-            *settings.allowed_hosts,
-            settings.public_host,
-            settings.console_host,
-            settings.api_address.host,
-        ),
+        allowed_hosts=settings.api_hosts,
         trace_viewer_url=settings.telemetry.viewer_url,
         backup_dir=settings.backup_dir,
         upload_limits=UploadLimits(
@@ -94,11 +91,13 @@ def create_api_context(node: NodeAdapters, service_registry: ServiceRegistry) ->
     )
 
 
-def create_grpc_servers(node: NodeAdapters, api: LateApiContext) -> GrpcServers:
+def create_grpc_servers(
+    settings: Settings, node: NodeAdapters | ApiContext, sources: GitSourceStore, api: LateApiContext
+) -> GrpcServers:
     """Create the gRPC servers without starting them. Raises `InvalidConfig` if the TLS files cannot be read."""
-    settings, git = node.settings, node.settings.git
+    git = settings.git
     projects = ProjectPathResolver(
-        settings.workspace_dir, node.store.revisions, node.sources, max_bytes=git.max_bytes, max_files=git.max_files
+        settings.workspace_dir, node.store.revisions, sources, max_bytes=git.max_bytes, max_files=git.max_files
     )
     verifier = CredentialVerifier(node.store, node.secrets, node.clock, settings.auth)
     authenticate = create_authenticator(node.token, verifier.authenticate)

@@ -11,9 +11,10 @@ def wire_inference(node: NodeAdapters) -> Wiring:
     """Wire model servers, their checks and the calls of members."""
     services = node.inference
     # The meter starts first, so that it stops after the last request.
-    controllers: dict[Stage, list[Controller]] = {"process": [services.meter.controller], "recovered": []}
-    # A worker checks the servers too, because it stores its providers' models for placement.
-    controllers["process" if node.role == "api" else "recovered"].append(services.replicas.controller)
+    controllers: dict[Stage, list[Controller]] = {
+        "process": [services.meter.controller],
+        "recovered": [services.replicas.controller],
+    }
     helpers = VolumeHelpers(node.store, node.providers, node.builder, node.owner, node.settings.volumes.helper_image)
     servers = ModelServerActivities(
         node.store, node.providers, helpers, node.clock, services.hub.read_file, services.replicas

@@ -15,7 +15,6 @@ from iarnet.data.volumes.saved_files import FileSaver
 from iarnet.monitoring.log_collector import AppLogCollector
 from iarnet.providers.cloud.machines import CloudMachines
 from workers.adapters.node import NodeAdapters
-from workers.adapters.providers_readonly import create_client_controller
 from workers.wiring.base import Wiring
 
 
@@ -48,7 +47,6 @@ def wire_providers(node: NodeAdapters) -> Wiring:
         clean_up_tasks=node.tasks.janitor.schedule_cleanup,
         files=files,
     )
-    clients = create_client_controller(providers, store, supervisor.docker_urls, supervisor.local_cluster)
     machines = CloudMachines(store, node.secrets, node.owner, clock, supervisor.add, supervisor.remove)
     return Wiring(
         shared=[pauses.unpause_instances, MachineActivities(machines.advance).advance_machine],
@@ -68,7 +66,6 @@ def wire_providers(node: NodeAdapters) -> Wiring:
         ],
         builds=[BuildActivities(store, node.builder, node.secrets).build_image],
         controllers={
-            "process": [clients] if node.role == "api" else [],
             "recovered": [machines.controller],
             "network": [node.peer_providers.create_controller()],
         },

@@ -15,10 +15,7 @@ router = APIRouter(
 
 
 class CompatNodeIdentity(Value):
-    """This node. `address` and `port` are those on which its API accepted the request.
-
-    `id` is empty in a process that serves only the API.
-    """
+    """This node. `address` and `port` are those on which its API accepted the request."""
 
     id: str
     name: str

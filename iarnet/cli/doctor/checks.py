@@ -21,6 +21,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
+from iarnet.cli.doctor.node_processes import check_node_processes
 from iarnet.cli.doctor.ports import check_ports
 from iarnet.cli.doctor.processes import check_processes
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
@@ -59,6 +60,7 @@ def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult
     yield _check_memory(machine)
     yield from _check_data_dir(machine)
     yield _check_database(machine)
+    yield from check_node_processes(machine)
     yield _check_exposure(machine)
 
 

@@ -1979,28 +1979,6 @@ class NewSilence(TypedDict):
 
 
 @final
-class NodeHealth(TypedDict):
-    status: Literal['ok', 'degraded']
-    checks: dict[str, Literal['ok', 'unreachable']]
-    failing_controllers: NotRequired[list[str]]
-
-
-@final
-class NodeIdentity(TypedDict):
-    id: str
-    node: str
-    region: str
-    datacenter: str
-    owner: str
-    version: str
-    namespace: str
-    task_queue: str
-    public_url: str
-    temporal_ui: str
-    time: str
-
-
-@final
 class NodeLoad(TypedDict):
     cpu: NotRequired[float]
     available_memory_bytes: NotRequired[int]
@@ -2277,6 +2255,34 @@ class Problem(TypedDict):
     message: str
     evidence: NotRequired[list[str]]
     remedy: str
+
+
+@final
+class ProcessHealth(TypedDict):
+    role: Literal['leader', 'follower']
+    is_leader_reachable: bool
+    epoch: int
+    running: int
+    lost: int
+    unshared_directories: list[str]
+
+
+@final
+class ProcessView(TypedDict):
+    name: str
+    role: Literal['node', 'api', 'worker']
+    status: Literal['leader', 'follower', 'lost']
+    address: str
+    version: str
+    started_at: str
+    heartbeat_at: str
+
+
+@final
+class ProcessesView(TypedDict):
+    epoch: int
+    items: list[ProcessView]
+    unshared_directories: list[str]
 
 
 @final
@@ -3710,6 +3716,7 @@ class ThresholdCondition(TypedDict):
         'peer_down',
         'provider_down',
         'controller_failing',
+        'process_down',
     ]
     above: NotRequired[float | None]
     below: NotRequired[float | None]
@@ -5126,6 +5133,30 @@ class NetworkUsage(TypedDict):
     received_bytes: int
     sent_bytes: int
     interfaces: dict[str, Throughput]
+
+
+@final
+class NodeHealth(TypedDict):
+    status: Literal['ok', 'degraded']
+    checks: dict[str, Literal['ok', 'unreachable']]
+    failing_controllers: NotRequired[list[str]]
+    processes: NotRequired[ProcessHealth | None]
+
+
+@final
+class NodeIdentity(TypedDict):
+    id: str
+    node: str
+    region: str
+    datacenter: str
+    owner: str
+    version: str
+    namespace: str
+    task_queue: str
+    public_url: str
+    temporal_ui: str
+    time: str
+    processes: NotRequired[ProcessesView | None]
 
 
 @final

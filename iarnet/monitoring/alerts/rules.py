@@ -87,6 +87,7 @@ BUILTIN_RULES = (
         "See `iarnet apps metrics`.",
     ),
     _build_rule("node-lost", "critical", _above("peer_down", 0, for_s=30), "See `iarnet network peers ls`."),
+    _build_rule("process-lost", "critical", _above("process_down", 0, for_s=30), "See `iarnet doctor`."),
     _build_rule(
         "provider-unreachable", "critical", _above("provider_down", 0, for_s=60), "See `iarnet providers ls`."
     ),

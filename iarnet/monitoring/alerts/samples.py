@@ -77,6 +77,7 @@ class Observer:
             *map(_sample_receiver, receivers),
             *(_sample_provider(each) for each in providers if not each.is_advertised),
             *await self._sample_peers(),
+            *await self._sample_processes(),
             *await self._sample_host(),
             *(_sample_controller(each, self._node) for each in self._list_controllers()),
         ]
@@ -163,6 +164,22 @@ class Observer:
             target, value = AlertTarget(subject=name, node=self._node), _PEER_VALUES.get(peer.status, 0)
             samples.append(Sample("peer_down", target, value, f"the peer is {peer.status}"))
         return samples
+
+    async def _sample_processes(self) -> list[Sample]:
+        """Return a sample for each name, which a process keeps when it is created again with a new data directory."""
+        table = await self._store.processes.read()
+        # The only process of a node on SQLite has no internal listener, and sends no heartbeats.
+        names = {(each.name, each.role) for each in table.processes if each.address}
+        lost = {name for name, _ in names - {(each.name, each.role) for each in table.running}}
+        return [
+            Sample(
+                "process_down",
+                AlertTarget(subject=name),
+                int(name in lost),
+                f"the process {'is lost' if name in lost else 'runs'}",
+            )
+            for name in sorted({name for name, _ in names})
+        ]
 
     async def _sample_host(self) -> list[Sample]:
         info, usage = await self._measure_host()

@@ -23,7 +23,17 @@ RedactSecrets = Callable[[str], str]
 # `temporalio.workflow` is the logger of this project's workflow code.
 _OWN_LOGGERS = ("iarnet", "api", "activities", "workers", "workflows", "temporalio.workflow")
 _LIBRARIES = ("uvicorn", "uvicorn.error", "uvicorn.access", "temporalio", "asyncio")
-_VERBOSE_LIBRARIES = ("alembic", "httpx", "httpcore", "docker", "urllib3", "git", "sqlalchemy.engine", "aiosqlite")
+_VERBOSE_LIBRARIES = (
+    "uvicorn.access",
+    "alembic",
+    "httpx",
+    "httpcore",
+    "docker",
+    "urllib3",
+    "git",
+    "sqlalchemy.engine",
+    "aiosqlite",
+)
 _QUERY_TOKEN = re.compile(r"([?&](?:access_)?token=)[^&\s\"']+", re.IGNORECASE)
 # The secret part of an API token, a refresh token or a JWT, after the part that identifies it.
 _USER_TOKEN = re.compile(r"(iarnet_(?:api|refresh)_[0-9a-f]{16}_|\beyJ[\w-]{8,256}\.[\w-]{2,4096}\.)[\w-]+")

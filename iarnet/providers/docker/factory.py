@@ -1,6 +1,6 @@
 """Creation of Docker providers, for the local engine and from registrations."""
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -11,7 +11,7 @@ from pydantic import TypeAdapter, ValidationError
 from iarnet.config.devices import DeviceList, DeviceSettings
 from iarnet.errors import InvalidInput
 from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
-from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegistration
+from iarnet.models.provider import ENGINE_ID_KEY, LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegistration
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.task_volumes import HostDirectory
 from iarnet.providers.base import SecretReader
@@ -72,6 +72,8 @@ class DockerOptions:
     """The configured devices of this machine."""
     host_directories: tuple[HostDirectory, ...] = ()
     """The directories of this machine that tasks may mount."""
+    open_relay: Callable[[str], Awaitable[Path]] | None = None
+    """Returns a Unix socket for the engine with an ID that a process of the node has. None on SQLite."""
 
 
 class DockerProviderFactory:
@@ -117,7 +119,9 @@ class DockerProviderFactory:
             await self._write_ssh_files(registration, directory)
 
     async def _connection(self, registration: ProviderRegistration, directory: Path) -> DockerEngineConnection:
-        scheme = urlsplit(registration.url).scheme
+        scheme, open_relay = urlsplit(registration.url).scheme, self._options.open_relay
+        if registration.is_relayed and open_relay and (engine_id := registration.config.get(ENGINE_ID_KEY)):
+            return DockerEngineConnection(registration.url, relay=await open_relay(engine_id))
         if scheme == "tcp":
             return DockerEngineConnection(registration.url, tls=await self._write_tls_files(registration, directory))
         if scheme == "ssh":

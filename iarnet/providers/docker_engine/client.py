@@ -118,6 +118,14 @@ async def connect_docker_engine(address: EngineAddress) -> AsyncIterator[DockerE
         await engine.aclose(keep_connection=not isinstance(address, str))
 
 
+async def read_engine_id(address: EngineAddress) -> str:
+    """Return the ID that tells an engine from all others. Raises `ProviderError`."""
+    async with connect_docker_engine(address) as engine:
+        info = await engine.query(lambda client: client.info())
+    # Before Docker 23, the ID was the fingerprint of a key that all engines of a machine share.
+    return f"{info['ID']}:{info['DockerRootDir']}" if ":" in info["ID"] else str(info["ID"])
+
+
 async def none_if_not_found(call: Awaitable[T]) -> T | None:
     """Await an engine call and return None instead of raising `NotFound`."""
     try:

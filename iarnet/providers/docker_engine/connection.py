@@ -1,4 +1,4 @@
-"""Connections to a Docker engine over a Unix socket, TCP with TLS, or SSH."""
+"""Connections to a Docker engine over a Unix socket, TCP with TLS, SSH, or another process of the node."""
 
 import socket
 import ssl
@@ -60,6 +60,7 @@ class DockerEngineConnection:
     """A lazily opened SDK connection to an engine. All methods block and are thread-safe.
 
     `host_network` is false if the engine's socket is mounted into a container with a network of its own.
+    `relay` is the local Unix socket that leads to the engine of a `process://` URL.
 
     Attributes:
         local: This process can connect to the engine's containers, and bind the ports of its host.
@@ -67,10 +68,16 @@ class DockerEngineConnection:
     """
 
     def __init__(
-        self, url: str, *, tls: TlsFiles | None = None, tunnel: SshTunnel | None = None, host_network: bool = True
+        self,
+        url: str,
+        *,
+        tls: TlsFiles | None = None,
+        tunnel: SshTunnel | None = None,
+        relay: Path | None = None,
+        host_network: bool = True,
     ) -> None:
         parts = urlsplit(url)
-        if not _is_engine_url(parts):
+        if not (relay or _is_engine_url(parts)):
             raise InvalidInput(
                 f"{url!r} is not a valid Docker engine URL.",
                 hint="Use unix:///path, tcp://host:2376 or ssh://user@host.",
@@ -81,6 +88,7 @@ class DockerEngineConnection:
         self.port = parts.port or _TLS_PORT
         self.tunnel = tunnel
         self.tls = tls
+        self._relay = relay
         self._lock = threading.Lock()
         self._client: docker.APIClient | None = None
 
@@ -93,7 +101,7 @@ class DockerEngineConnection:
 
     def socket_path(self) -> str:
         """Return the path of the local Unix socket for the engine, or an empty string for a TCP engine."""
-        url = self.tunnel.open() if self.tunnel else self.url
+        url = self._resolve_url()
         return urlsplit(url).path if url.startswith("unix:") else ""
 
     def reset(self) -> None:
@@ -110,8 +118,13 @@ class DockerEngineConnection:
             if self.tunnel is not None:
                 self.tunnel.close()
 
+    def _resolve_url(self) -> str:
+        if self._relay:
+            return f"unix://{self._relay}"
+        return self.tunnel.open() if self.tunnel else self.url
+
     def _connect(self) -> docker.APIClient:
-        url = self.tunnel.open() if self.tunnel else self.url
+        url = self._resolve_url()
         api_version = self._open(url, MIN_API_VERSION, _CONNECT_TIMEOUT_S).version(api_version=False)["ApiVersion"]
         return self._open(url, str(api_version), _TIMEOUT_S)
 

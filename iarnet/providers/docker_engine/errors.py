@@ -17,6 +17,7 @@ from iarnet.errors import (
     ProviderRefused,
     ProviderUnavailable,
 )
+from iarnet.models.provider import RELAY_SCHEME
 
 SDK_ERRORS = (docker.errors.DockerException, requests.RequestException, HTTPError, HTTPException, OSError)
 """The exceptions that an SDK call raises for engine and connection errors."""
@@ -76,6 +77,8 @@ def unreachable_error(reason: str, where: str) -> ProviderUnavailable:
     hint = next(
         (h for fragment, h in _CONNECTION_HINTS if fragment in text), "Check that the Docker engine is running."
     )
+    if where.startswith(f"{RELAY_SCHEME}://"):
+        hint = "Check that Docker and the node's process run on that machine. `iarnet doctor` lists the processes."
     return ProviderUnavailable(f"The Docker engine is unreachable: {reason}", where=where, hint=hint)
 
 

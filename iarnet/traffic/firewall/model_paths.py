@@ -258,7 +258,7 @@ class ModelPaths:
         raise GatewayUnavailable(
             f"The node does not serve models at {address}:{MODELS_PORT}.",
             where=self._local_id,
-            hint="Check its log. With separate processes, `iarnet node api` must run on the worker's machine.",
+            hint="Check its log.",
         )
 
     async def _await_tunnel(self, provider_id: str) -> None:

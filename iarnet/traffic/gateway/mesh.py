@@ -45,6 +45,7 @@ class GatewayMesh:
         get_node_id: Returns this node's ID; empty until the network has started.
         is_revoked: Returns whether a node's membership was revoked.
         relays: The local gateway's relays.
+        process_host: The host at which the machines of the node's other processes reach the local gateway, or "".
     """
 
     def __init__(
@@ -56,8 +57,10 @@ class GatewayMesh:
         get_node_id: Callable[[], str] = str,
         is_revoked: Callable[[str], bool] = lambda _: False,
         relays: GatewayRelays | None = None,
+        process_host: str = "",
         serves_domains: bool = True,
     ) -> None:
+        self.process_host = process_host
         self.is_revoked = is_revoked
         self.relays = relays
         self._list_gateways = list_gateways

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -13,6 +14,7 @@ from iarnet.models.app import AppEvent
 from iarnet.models.domains import Certificate, Domain
 from iarnet.models.host import HostDisk, HostInfo, HostUsage
 from iarnet.models.network import NodeInfo, Peer
+from iarnet.models.node_process import NodeProcess
 from iarnet.models.usage import TrafficReading, Usage, UsageReport
 from iarnet.monitoring.alerts.delivery import MAX_ATTEMPTS, NotificationDispatcher, get_retry_time
 from iarnet.monitoring.alerts.evaluator import AlertEvaluator
@@ -180,6 +182,19 @@ async def test_disk_peer_and_certificate(node: Node) -> None:
         await store.domains.put_certificate(Certificate(host=host, chain="", key="", issuer="", **period))
     assert await node.list_firing() == ["certificate-expiring"]
     assert await node.list_firing(300) == ["certificate-expiring", "disk-filling", "node-lost"]
+
+
+async def test_lost_process_fires_until_one_with_its_name_runs(node: Node) -> None:
+    times = dict.fromkeys(("started_at", "heartbeat_at"), node.clock())
+    process = NodeProcess(id="old", name="rack", role="worker", address="192.0.2.1:1", **times)
+    table = await node.store.processes.heartbeat(process)
+    # PostgreSQL has a clock of its own, so the heartbeat is aged in the result.
+    lost = table.model_copy(update={"read_at": table.read_at + timedelta(minutes=1)})
+    node.store.processes.read = AsyncMock(return_value=lost)
+    assert [await node.list_firing(seconds) for seconds in (0, 30)] == [[], ["process-lost"]]
+    successor = process.model_copy(update={"id": "new", "heartbeat_at": lost.read_at})
+    node.store.processes.read.return_value = lost.model_copy(update={"processes": (*lost.processes, successor)})
+    assert [await node.list_firing(seconds) for seconds in (1, 60)] == [["process-lost"], []]
 
 
 async def test_latency_is_compared_with_its_history(node: Node) -> None:

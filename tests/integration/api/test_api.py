@@ -371,6 +371,7 @@ async def test_healthy_node_reports_ok(node: ServedApi) -> None:
         "status": "ok",
         "checks": {"store": "ok", "temporal": "ok"},
         "failing_controllers": [],
+        "processes": None,
     }
 
 

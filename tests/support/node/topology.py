@@ -104,16 +104,16 @@ def load_compose_file(credentials: Path = Path("/credentials")) -> dict[str, Any
 
 
 @contextmanager
-def run_topology(directory: Path, docker_url: str) -> Iterator[Topology]:
-    """Start PostgreSQL and Temporal. Skips if they are unavailable, except in CI."""
+def run_topology(directory: Path, docker_url: str, host: str = "127.0.0.1") -> Iterator[Topology]:
+    """Start PostgreSQL and Temporal on an address of this machine. Skips if they are unavailable, except in CI."""
     (credentials := directory / "credentials").mkdir(parents=True)
     services, programs = load_compose_file(credentials)["services"], _programs("temporal")
     _run_to_completion(
         ["/bin/sh", str(ROOT / "deploy/temporal/create-credentials.sh"), str(credentials)], programs, {}
     )
     tls = {key: value for key, value in services["api"]["environment"].items() if "TEMPORAL__TLS" in key}
-    with postgres.temporary_cluster() as url, ExitStack() as stack:
-        host, port = "127.0.0.1", url.rsplit(":", 1)[1]
+    with postgres.temporary_cluster(host) as url, ExitStack() as stack:
+        port = url.rsplit(":", 1)[1]
         schema = services["temporal-schema"]
         _run_to_completion(
             [*schema["entrypoint"], *schema["command"]],

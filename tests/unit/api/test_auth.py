@@ -141,6 +141,7 @@ async def test_health_accepts_any_host(anonymous_client: httpx.AsyncClient) -> N
         "status": "degraded",
         "checks": {"store": "ok", "temporal": "unreachable"},
         "failing_controllers": [],
+        "processes": None,
     }
     assert response.status_code == 503
 

@@ -21,7 +21,7 @@ async def admin(app: FastAPI, api_context: ApiContext, membership: Membership, c
 
 async def test_api_process_has_no_membership(client: httpx.AsyncClient) -> None:
     response = await client.get(PREFIX)
-    assert (response.status_code, response.json()["where"]) == (409, "iarnet node api")
+    assert (response.status_code, response.json()["where"]) == (409, "leader")
 
 
 @pytest.mark.usefixtures("admin")

@@ -12,8 +12,8 @@ export interface paths {
          * Check node health
          * @description Check the store and Temporal, which is `unreachable` whenever workflows cannot start. No token is required.
          *
-         *     A failing controller makes the node `degraded`, but the response stays 200: a readiness probe must not take away
-         *     the API with which the cause is fixed.
+         *     A failing controller or an unreachable leader makes the node `degraded`, but the response stays 200: a readiness
+         *     probe must not take away the API with which the cause is fixed.
          */
         get: operations["getHealth"];
         put?: never;
@@ -10215,8 +10215,6 @@ export interface components {
         /**
          * CompatNodeIdentity
          * @description This node. `address` and `port` are those on which its API accepted the request.
-         *
-         *     `id` is empty in a process that serves only the API.
          */
         CompatNodeIdentity: {
             /** Id */
@@ -16321,14 +16319,15 @@ export interface components {
              * @default []
              */
             failing_controllers: string[];
+            processes: components["schemas"]["ProcessHealth"] | null;
         };
         /**
          * NodeIdentity
          * @description Node identity. `owner` is the `iarnet.owner` label of its resources.
          *
-         *     `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
-         *     console's page that opens Temporal's web UI, and is empty unless the caller may use it. `public_url` is
-         *     the URL of the API for other machines, and is empty if the node knows no better one than the caller's.
+         *     `id` is derived from the node's key. `temporal_ui` is the console's page that opens Temporal's web UI, and is
+         *     empty unless the caller may use it. `public_url` is the URL of the API for other machines, and is empty if the
+         *     node knows no better one than the caller's. `processes` is null unless PostgreSQL and Temporal are shared.
          */
         NodeIdentity: {
             /** Id */
@@ -16357,6 +16356,7 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             time: string;
+            processes: components["schemas"]["ProcessesView"] | null;
         };
         /**
          * NodeInfo
@@ -18043,6 +18043,87 @@ export interface components {
             evidence: string[];
             /** Remedy */
             remedy: string;
+        };
+        /**
+         * ProcessHealth
+         * @description The processes of a node that can have several. `GET /api/v1/node` has their names and addresses.
+         */
+        ProcessHealth: {
+            /**
+             * Role
+             * @description The role of the process that has answered.
+             * @enum {string}
+             */
+            role: "leader" | "follower";
+            /** Is Leader Reachable */
+            is_leader_reachable: boolean;
+            /**
+             * Epoch
+             * @description Increases whenever a process becomes the leader.
+             */
+            epoch: number;
+            /** Running */
+            running: number;
+            /** Lost */
+            lost: number;
+            /**
+             * Unshared Directories
+             * @description The settings whose directories differ between the processes that can lead.
+             */
+            unshared_directories: string[];
+        };
+        /**
+         * ProcessView
+         * @description A process of a node. `address` is that of its internal listener.
+         */
+        ProcessView: {
+            /** Name */
+            name: string;
+            /**
+             * Role
+             * @description Its command: `iarnet up`, `iarnet node api` or `iarnet node worker`.
+             * @enum {string}
+             */
+            role: "node" | "api" | "worker";
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "leader" | "follower" | "lost";
+            /** Address */
+            address: string;
+            /** Version */
+            version: string;
+            /**
+             * Started At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            started_at: string;
+            /**
+             * Heartbeat At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            heartbeat_at: string;
+        };
+        /**
+         * ProcessesView
+         * @description The processes that share a PostgreSQL store.
+         */
+        ProcessesView: {
+            /**
+             * Epoch
+             * @description Increases whenever a process becomes the leader.
+             */
+            epoch: number;
+            /** Items */
+            items: components["schemas"]["ProcessView"][];
+            /**
+             * Unshared Directories
+             * @description The settings whose directories differ between the processes that can lead.
+             */
+            unshared_directories: string[];
         };
         /**
          * Project
@@ -23908,7 +23989,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing" | "process_down";
             /** Above */
             above: number | null;
             /** Below */
@@ -25272,7 +25353,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing" | "process_down";
             /** Above */
             above?: number | null;
             /** Below */

@@ -44,7 +44,7 @@ def test_redacts_tokens_and_secrets_even_in_tracebacks(tmp_path):
     node_logging.configure_logging(
         LoggingSettings(output=str(file)), redact=lambda text: text.replace("hunter2", "***")
     )
-    logging.getLogger("uvicorn.access").info('"GET /ui?token=%s HTTP/1.1" 200', "abcdef")
+    logging.getLogger("uvicorn.error").info('"GET /ui?token=%s HTTP/1.1" 200', "abcdef")
     try:
         raise ValueError("bad password hunter2")
     except ValueError:

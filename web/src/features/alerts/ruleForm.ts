@@ -37,6 +37,7 @@ export const NODE_METRICS: readonly Metric[] = [
   "peer_down",
   "provider_down",
   "controller_failing",
+  "process_down",
 ];
 
 /** The fields of all types of condition, as they are typed. */

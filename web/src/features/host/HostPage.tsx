@@ -19,6 +19,7 @@ import { useGauges } from "./gauges";
 import { DisksCard, InterfacesCard, NodeCard, SystemCard } from "./HardwareCards";
 import { HostHeader } from "./HostHeader";
 import { useT } from "./locales";
+import { ProcessesCard } from "./ProcessesCard";
 import { historyQuery, hostQuery, usageQuery } from "./queries";
 
 const ICONS = { cpu: Cpu, memory: MemoryStick, disk: HardDrive, network: ArrowDownUp } satisfies Record<
@@ -37,6 +38,7 @@ export default function HostPage() {
       <QueryState query={usage} loading={<Skeleton className="h-32" />}>
         {(current) => <UsageTiles usage={current} />}
       </QueryState>
+      <ProcessesCard />
       <HistoryCard usage={usage.data} />
       <QueryState query={hardware}>
         {(host) => (

@@ -32,6 +32,17 @@ export const en = {
     datacenter: "Datacenter",
     version: "Version",
   },
+  processes: {
+    title: "Processes",
+    description: "The rest of this page shows the machine of the leader. Its epoch is {{epoch}}.",
+    command: "Command",
+    address: "Internal address",
+    heartbeat: "Last heartbeat",
+    leader: "Leader",
+    follower: "Follower",
+    lost: "Lost",
+    unshared: "The processes do not share the directories of {{keys}}. The next leader would not find their files.",
+  },
   disks: {
     title: "File systems",
     path: "Mount point",

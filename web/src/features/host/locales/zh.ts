@@ -35,6 +35,17 @@ export const zh: Translation<typeof en> = {
     datacenter: "数据中心",
     version: "软件版本",
   },
+  processes: {
+    title: "进程",
+    description: "本页其余内容显示主进程所在的主机。当前任期为 {{epoch}}。",
+    command: "命令",
+    address: "内部地址",
+    heartbeat: "最近心跳",
+    leader: "主进程",
+    follower: "从进程",
+    lost: "已失联",
+    unshared: "各进程未共享 {{keys}} 所指的目录，下一个主进程将找不到其中的文件。",
+  },
   disks: { title: "文件系统", path: "挂载点", device: "设备", type: "类型", size: "容量", available: "可用" },
   interfaces: {
     title: "网络接口",
