@@ -66,8 +66,8 @@ def test_failover_rejoin_and_replacement(members: Members) -> None:
     start_cluster(members)
     # Neither etcd nor the supervisor serves a stranger.
     probe = "import ssl, urllib.request as r, sys; r.urlopen(sys.argv[1], context=ssl._create_unverified_context())"
-    for url, is_open in (("https://member-2:2380/members", False), ("http://member-2:8009/report", False)):
-        assert (members.execute(1, "python3", "-c", probe, url).returncode == 0) == is_open
+    for url, error in (("https://member-2:2380/members", b"SSL"), ("http://member-2:8009/report", b"401")):
+        assert error in members.execute(1, "python3", "-c", probe, url).stderr.splitlines()[-1]
     assert members.execute(1, "python3", "-c", probe, "http://member-2:8009/health").returncode == 0
 
     # The primary is cut off, and writes a row that nobody acknowledges.
@@ -116,7 +116,7 @@ def test_switchovers_fencing_and_lost_quorum(members: Members) -> None:
     others = [number for number in (1, 2, 3) if number != primary]
     members.remove(*others)
     assert members.try_sql(primary, insert("refused"), 3) is None
-    until(lambda: members.try_sql(primary, "SELECT pg_is_in_recovery()") == "t", "the primary becomes read-only", 90)
+    until(lambda: members.try_sql(primary, "SELECT pg_is_in_recovery()") != "f", "the primary gives up its role")
     status = members.read_status(primary)
     assert (status.has_quorum, status.accepts_writes) == (False, False)
     assert status.reason.startswith("There is no quorum: 1 of 3 members answer.")
@@ -172,43 +172,38 @@ def test_existing_data_gains_and_loses_replicas(members: Members) -> None:
     assert members.sql(3, READ) == "restored"
 
     assert members.run(3, REPLICATION.leave) == ""
-    assert members.run(2, REPLICATION.leave) == ""
-    members.sql(1, insert("alone"))
-    assert "no quorum" in members.run(1, REPLICATION.leave, 1)
+    assert "could not commit" in members.run(2, REPLICATION.leave, 1)
+    members.sql(1, insert("written"))
 
 
 def test_rolling_updates_of_members_and_parameters(members: Members) -> None:
-    def update_members(*numbers: int) -> None:
-        for number in numbers:
+    def update_members() -> None:
+        for number in (1, 2, 3):
             assert members.run(number, REPLICATION.step_down) == ""
             members.stop(number)
             members.start(number)
-            members.wait(number)
+            until(lambda n=number: members.read_status(n).members[n - 1].is_current, "the member is current", 90)
 
     start_cluster(members)
 
     members.size, members.env["POSTGRES_PARAMETERS"] = 5, "max_connections=50 max_locks_per_transaction=80"
+    update_members()
     members.start(4, 5)
-    members.wait(4)
-    update_members(1, 2, 3)
-    until(lambda: len(list_synchronous(members.read_status(1))) == 2, "two of four replicas are synchronous")
+    members.wait(1)
     limits = "SELECT current_setting('max_connections'), current_setting('max_locks_per_transaction')"
     assert members.sql(members.find_primary(1), limits) == "50|80"
     until(lambda: all(members.try_sql(each, limits) == "50|80" for each in range(1, 6)), "all have the limits", 90)
+    until(lambda: len(list_synchronous(members.wait(1))) == 2, "two of four replicas are synchronous")
 
-    # Member 5 leaves, but member 4 is lost before it can.
+    # Member 5 leaves, but member 4 is lost before it can. Its vote must not keep the others from restarting.
     members.size, members.env["IARNET_SYNCHRONOUS"] = 3, "false"
-    members.wait(1)
     assert members.run(5, REPLICATION.leave) == ""
     members.remove(4, 5)
-    members.find_primary(1)
-    for number in (1, 2, 3):
-        members.stop(number)
-        members.start(number)
-        members.wait(number)
+    update_members()
+    members.wait(1)
     primary = members.find_primary(1)
     slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_name ~ '^member_[45]'"
-    until(lambda: members.try_sql(primary, slots) == "0", "the lost member is removed", 120)
+    until(lambda: members.try_sql(primary, slots) == "0", "the former members have no slots")
     assert members.sql(primary, "SHOW synchronous_standby_names") == ""
     assert members.sql(primary, READ) == "first"
 

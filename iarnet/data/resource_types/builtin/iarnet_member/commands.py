@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 
 from . import etcd
+from .membership import find_removable_voter
 from .patroni import call_patroni
 from .settings import MemberError, Settings
 from .status import Survey, explain_incomplete_cluster, explain_needed_member, explain_refused_writes
@@ -32,26 +33,30 @@ def step_down(settings: Settings, timeout_s: float, *, is_leaving: bool = False)
     name = settings.name
 
     def explain_obstacle(survey: Survey) -> str:
-        return "" if _is_outsider(survey, name) else explain_needed_member(survey, name, is_leaving=is_leaving)
+        if _is_outsider(survey, name):
+            return ""
+        reason = explain_needed_member(survey, name, is_leaving=is_leaving)
+        if reason and (lost := find_removable_voter(survey)):
+            with suppress(MemberError):
+                call_supervisor(settings, survey.leader or "", "/remove", {"id": lost["id"]})
+        return reason
 
     def hand_over(survey: Survey) -> str:
         if reason := explain_obstacle(survey):
             return reason
-        assert survey.state
+        if not survey.state or name not in survey.voters:
+            return ""
         if survey.leader == name:
             return _switch_over(settings, survey, survey.voters)
-        if is_leaving and len(survey.voters) == 2:  # the last member commits alone
-            return ""
         has_successor = any(survey.is_synchronous(each) for each in survey.voters if each != name)
         is_eligible = survey.voters[name]["node"] in survey.state["eligible_nodes"]
         if survey.state["is_synchronous"] and (is_eligible or not has_successor):
             return f"No other replica has become synchronous in place of {name}."
         return explain_refused_writes(survey)
 
-    if _is_outsider(survey := _wait_for(settings, explain_obstacle, timeout_s), name):
+    if _is_outsider(_wait_for(settings, explain_obstacle, timeout_s), name):
         return
-    # The last replica stays synchronous until it has left, or commits would wait.
-    _stand_by(settings, [name], is_standing_by=len(survey.voters) > 2)
+    _stand_by(settings, [name], is_standing_by=True)
     try:
         survey = _wait_for(settings, hand_over, timeout_s)
     except MemberError:

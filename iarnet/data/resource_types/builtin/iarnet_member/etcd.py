@@ -2,6 +2,7 @@
 
 import base64
 import json
+import os
 import subprocess
 from typing import Any
 from urllib.parse import urlsplit
@@ -49,7 +50,9 @@ def start_etcd(settings: Settings, volume: Volume, identity: Identity) -> subpro
         "log-level": "error",
     }
     argv = ["etcd", *(f"--{name}={value}" for name, value in options.items())]
-    environment = {"PATH": settings.environment["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64", "GOMAXPROCS": "2"}
+    environment = {"PATH": settings.environment["PATH"], "GOMAXPROCS": "2"}
+    if os.uname().machine == "aarch64":  # etcd 3.4 otherwise refuses to start
+        environment["ETCD_UNSUPPORTED_ARCH"] = "arm64"
     return subprocess.Popen(argv, env=environment, stdin=subprocess.DEVNULL, start_new_session=True)
 
 

@@ -72,9 +72,16 @@ def has_no_eligible_member(survey: Survey) -> bool:
     if any(member["node"] in state["eligible_nodes"] for member in state["members"]):
         return False
     reports = [survey.get_voter_report(name) for name in survey.voters]
-    return all(
-        report and (report["server"] or report["data"] == "none" or report["waiting_for"]) for report in reports
-    )
+    return all(report and (report["server"] or report["is_cloning"]) for report in reports)
+
+
+def find_removable_voter(survey: Survey) -> EtcdMember | None:
+    """Return a lost voter whose removal would let the quorum spare a current member. It can join again later."""
+    state = survey.state
+    if not state or sum(map(survey.is_current, survey.voters)) < 3:
+        return None
+    silent = (voter for name, voter in survey.voters.items() if not survey.get_voter_report(name))
+    return next((voter for voter in silent if voter["node"] not in state["live_nodes"]), None)
 
 
 def list_abandoned_members(survey: Survey) -> list[EtcdMember]:

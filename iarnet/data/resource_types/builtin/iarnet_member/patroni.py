@@ -123,7 +123,7 @@ def apply_membership(config: dict[str, Any], state: ClusterState) -> dict[str, A
     """Return the dynamic configuration with the slots and the number of synchronous standbys for these members.
 
     Synchronous replication becomes strict once there is a standby, so a database stays writable while it gets its
-    first replica. It stays strict until all other members have left.
+    first replica.
     """
     members = state["members"]
     has_standby = len(state["eligible_nodes"]) > 1 or config["synchronous_mode_strict"]
@@ -131,5 +131,5 @@ def apply_membership(config: dict[str, Any], state: ClusterState) -> dict[str, A
         "slots": {member["node"].replace("-", "_"): {"type": "physical"} for member in members},
         # Every majority then includes a member that has all commits.
         "synchronous_node_count": max(1, len(members) // 2),
-        "synchronous_mode_strict": config["synchronous_mode"] and has_standby and len(members) > 1,
+        "synchronous_mode_strict": config["synchronous_mode"] and has_standby,
     }

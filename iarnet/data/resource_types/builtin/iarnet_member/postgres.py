@@ -174,7 +174,9 @@ def _read_pid_file(volume: Volume) -> tuple[int, str]:
     """Return the server's process ID, or 0, and its status. A single-user server writes a negative ID."""
     try:
         lines = (volume.data / "postmaster.pid").read_text().splitlines()
-        return abs(int(lines[0])), "".join(lines[7:8]).strip()
+        pid = abs(int(lines[0]))
+        os.kill(pid, 0)  # a killed server leaves the file
+        return pid, "".join(lines[7:8]).strip()
     except (OSError, IndexError, ValueError):
         return 0, ""
 

@@ -72,6 +72,7 @@ class Report(TypedDict):
         id: Its ID in etcd.
         waiting_for: Why it has not started Patroni yet.
         progress: Changes while it copies or replays data.
+        is_cloning: Whether it is in a cluster, but has no usable copy yet.
         state: None without a quorum.
         server: None unless PostgreSQL accepts connections.
     """

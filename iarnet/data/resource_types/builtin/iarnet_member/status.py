@@ -143,7 +143,7 @@ def explain_needed_member(survey: Survey, name: str, *, is_leaving: bool) -> str
     current = [each for each in others if survey.is_current(each)]
     if not current:
         return explain_refused_writes(survey) or f"{name} has the only current copy of the data."
-    if survey.state["is_strict"] and len(current) < min(2, len(others)):
+    if survey.state["is_strict"] and len(current) < 2:
         return f"Without {name}, {current[0]} would have no synchronous replica, and could not commit."
     return ""
 

@@ -101,11 +101,12 @@ class Supervisor:
             self._wait_for("It has left the cluster.")
             return _UNSETTLED_INTERVAL_S
         survey = self._survey(self._build_report())
-        sponsors = [report for report in survey.reports.values() if report["state"]]
+        running = [report for report in survey.reports.values() if report["state"]]
         try:
-            if sponsors and self._volume.data_kind != "standalone":
-                # During an update, only members that list this one can resolve its name.
-                self._join(max(sponsors, key=lambda each: (settings.name in each["members"], secrets.randbits(8))))
+            if running and self._volume.data_kind != "standalone":
+                if not (sponsors := [report for report in running if settings.name in report["members"]]):
+                    raise MemberError("No running member lists it.")
+                self._join(secrets.choice(sponsors))
                 return 0
             if (founder := choose_founder(survey)) != settings.name:
                 raise MemberError(f"Waiting for {founder} to found the cluster.")
@@ -207,9 +208,9 @@ class Supervisor:
         is_cold = bool(silent and not any(report["server"] for report in survey.reports.values()))
         if self._durations.measure("cold start", is_cold) < _COLD_START_S and is_cold:
             raise MemberError(f"Waiting for {', '.join(silent)} to answer.")
+        if survey.reports[settings.name]["is_cloning"] and not survey.primary:
+            raise MemberError("Waiting for a primary to clone.")
         if identity.has_stale_data:
-            if not survey.primary:
-                raise MemberError("Waiting for a primary to clone.")
             logger.info("discarding the data from before this member joined")
             volume.discard_data()
         volume.discard_partial_clone()
@@ -342,7 +343,7 @@ class Supervisor:
             id=identity.id if identity else None,
             waiting_for=self._waiting_for,
             progress=progress,
-            is_cloning=has_patroni and data == "none",
+            is_cloning=bool(identity and (data == "none" or identity.has_stale_data)),
             state=state,
             server=server,
         )
