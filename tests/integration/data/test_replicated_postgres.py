@@ -182,7 +182,7 @@ def test_rolling_updates_of_members_and_parameters(members: Members) -> None:
             assert members.run(number, REPLICATION.step_down) == ""
             members.stop(number)
             members.start(number)
-            until(lambda n=number: members.read_status(n).members[n - 1].is_current, "the member is current", 90)
+            assert members.run(number, (*REPLICATION.wait, f"member-{number}")) == ""
 
     start_cluster(members)
 
