@@ -53,7 +53,7 @@ def render_component(resource_type: ResourceType, **settings: object) -> Compone
 
 
 def test_every_file_is_a_built_in_type() -> None:
-    files = (ROOT / "iarnet" / "data" / "resource_types" / "builtin").iterdir()
+    files = (ROOT / "iarnet" / "data" / "resource_types" / "builtin").glob("*.yaml")
     assert {file.stem for file in files} == set(TYPES) == {each.name for each in TYPES.values()}
 
 

@@ -114,6 +114,8 @@ def apply_settings(config: dict[str, Any], settings: Settings) -> dict[str, Any]
         "check_timeline": not settings.is_synchronous,
         "synchronous_mode": settings.is_synchronous,
         "synchronous_mode_strict": settings.is_synchronous and config.get("synchronous_mode_strict", False),
+        # Patroni 4 would keep the slots of removed members for 30 minutes. Those of the others are permanent.
+        "member_slots_ttl": 0,
         "ignore_slots": [{"type": "logical"}],
         "postgresql": {"use_slots": True, "parameters": config["inherited_parameters"] | settings.limits},
     }
