@@ -31,7 +31,8 @@ from api.routes import (
     usage,
     users,
 )
-from iarnet.errors import StoreUnavailable
+from api.views.apps import load_app_records
+from iarnet.errors import NotFound, StoreUnavailable
 from iarnet.store.base import Store
 
 # Temporal's routes name the ports of this process's proxies.
@@ -44,7 +45,8 @@ _STORE_ROUTERS = (
     *(changes.router, deployments.router, runs.router, events.router, overrides.router, env.router),
     *(usage.router, availability.router, change_notices.router),
 )
-_STORE_OPERATIONS = ("listApps", "getApp", "listComponents", "getBuildLog", "listManagedResources", "listTasks")
+_STATUS_OPERATIONS = ("getApp", "listComponents")
+_STORE_OPERATIONS = (*_STATUS_OPERATIONS, "listApps", "getBuildLog", "listTasks")
 # These wait for the result of a workflow, and only the leader runs workers.
 _WORKER_OPERATIONS = ("planApp", "patchVariables")
 
@@ -63,9 +65,26 @@ async def is_served_without_leader(routes: Iterable[BaseRoute], store: Store, sc
         return False
     if (target := match_app_route([route], scope)) is None:
         return True
-    # Only the leader reaches the applications that other members of the network control.
     try:
-        claims = (entry.record.claim for entry in await store.controls.list() if entry.role != "controller")
+        if await _has_other_controller(store, target.app):
+            return False
+        return operation not in _STATUS_OPERATIONS or not await _has_live_status(store, target.app)
     except StoreUnavailable:
         return True  # the route reports that
-    return not any(target.app in ("", claim.app) and not claim.is_deleted for claim in claims)
+
+
+async def _has_other_controller(store: Store, app: str) -> bool:
+    """Return whether another member of the network controls an application, or with "" any application."""
+    claims = (entry.record.claim for entry in await store.controls.list() if entry.role != "controller")
+    return any(app in ("", claim.app) and not claim.is_deleted for claim in claims)
+
+
+async def _has_live_status(store: Store, app: str) -> bool:
+    """Return whether an application's status depends on the leader's providers, models or gateways."""
+    if await store.resources.find(app):
+        return True
+    try:
+        revision = (await load_app_records(store, await store.apps.get(app))).revision
+    except NotFound:
+        return False
+    return bool(revision and (revision.list_models() or revision.high_availability))

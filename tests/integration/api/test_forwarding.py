@@ -32,7 +32,7 @@ from tests.support.conditions import wait_until
 from tests.support.node.linked_processes import LinkedProcess, LinkedProcesses
 from tests.support.stores import new_store
 from tests.support.users import add_user, bearer
-from tests.unit.api.conftest import TOKEN, api_context, app, app_cache  # noqa: F401
+from tests.unit.api.conftest import GIT, TOKEN, api_context, app, app_cache  # noqa: F401
 
 CHUNK = b"x" * 65536
 # Far more than the buffers of four sockets.
@@ -280,6 +280,14 @@ async def test_without_a_leader_another_members_application_is_not_denied(
     node.api.wait_s = 0
     responses = [await node.http.get(f"/api/v1/apps{path}") for path in ("", "/theirs", "/unknown")]
     assert [each.status_code for each in responses] == [503, 503, 404]
+
+
+async def test_without_a_leader_the_status_of_a_resource_is_not_guessed(node: Node) -> None:
+    store, node.api.wait_s = node.api.local.state.context.store, 0
+    for name in ("plain", "database"):
+        await store.apps.create(name, GIT)
+    store.resources.find = AsyncMock(side_effect=lambda name: name == "database" or None)
+    assert [(await node.http.get(f"/api/v1/apps/{name}")).status_code for name in ("plain", "database")] == [200, 503]
 
 
 @pytest.mark.parametrize("is_own", [False, True], ids=["other-process", "own-process"])

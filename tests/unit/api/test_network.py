@@ -19,7 +19,7 @@ async def admin(app: FastAPI, api_context: ApiContext, membership: Membership, c
     assert (await client.post(f"{PREFIX}/init")).json()["role"] == "admin"
 
 
-async def test_api_process_has_no_membership(client: httpx.AsyncClient) -> None:
+async def test_follower_has_no_membership(client: httpx.AsyncClient) -> None:
     response = await client.get(PREFIX)
     assert (response.status_code, response.json()["where"]) == (409, "leader")
 

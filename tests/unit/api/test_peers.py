@@ -162,6 +162,6 @@ async def test_events_and_providers_of_peers_are_separate(
 
 
 @pytest.mark.parametrize("path", ["/peer/nodes", "/api/discovery/nodes", "/api/v1/peers", "/api/v1/topology"])
-async def test_api_process_does_not_claim_that_there_are_no_peers(client: httpx.AsyncClient, path: str) -> None:
+async def test_follower_does_not_claim_that_there_are_no_peers(client: httpx.AsyncClient, path: str) -> None:
     response = await client.get(path)
-    assert (response.status_code, "iarnet up" in response.json()["hint"]) == (409, True)
+    assert (response.status_code, response.json()["where"]) == (409, "leader")
