@@ -4,25 +4,28 @@ from temporalio import activity
 
 from activities.change_starter import check_automatic_change
 from activities.heartbeat import auto_heartbeat
-from iarnet.data.bindings.commands import copy_data, require_server, set_password
-from iarnet.data.bindings.connections import name_password_secret
+from iarnet.data.bindings.commands import copy_data, require_resource_server, require_server, set_password
+from iarnet.data.bindings.connections import describe_connection, name_password_secret
 from iarnet.data.bindings.revisions import has_bindings
 from iarnet.data.bindings.rotation import list_dependents, list_outdated_components, require_rotatable
 from iarnet.data.bindings.status import is_running
 from iarnet.data.bindings.validation import build_binding, require_removable
 from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.replication import list_member_names
 from iarnet.errors import Conflict
 from iarnet.models.app import AppEvent
+from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.model_binding import is_model_key
 from iarnet.models.resource_binding import (
     BindingPhase,
     BindingUpdate,
     BindInput,
     CopyRequest,
+    PasswordSwitch,
+    ResourceBinding,
     RestartQuery,
     UnbindRequest,
 )
-from iarnet.models.resource_type import RESOURCE_COMPONENT
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
@@ -81,6 +84,29 @@ class BindingActivities:
         return ChangeRequest(app=name, cause="configure", fetch=False, revision=app.revision or None)
 
     @activity.defn
+    async def update_read_addresses(self, resource: ManagedResource) -> list[str]:
+        """Give a resource's bindings the address for reads that suits its settings.
+
+        Returns:
+            The bound applications that run with another one.
+        """
+        store, outdated = self._store, []
+        for old in await store.resource_bindings.list_bindings(resource=resource.name):
+            new = ResourceBinding.model_validate(dict(old) | describe_connection(self._catalog, resource, old, [old]))
+            if new.read_port != old.read_port:
+                await store.resource_bindings.set_read_address(old.app, resource.name, new.env, new.read_port)
+            revision = await store.revisions.get(old.app, (await store.apps.get(old.app)).revision)
+            applied = (each.binding for each in (revision.bindings if revision else ()))
+            if any(each.resource == resource.name and each.read_port != new.read_port for each in applied):
+                outdated.append(old.app)
+        return outdated
+
+    @activity.defn
+    async def close_unused_paths(self, resource: str) -> None:
+        """Delete the firewall rules that a resource's bindings no longer have."""
+        await self._store.resource_bindings.delete_unused_rules(resource)
+
+    @activity.defn
     async def copy_binding_data(self, request: CopyRequest) -> None:
         """Replace the data of a resource with that of the component that it replaces. Idempotent.
 
@@ -90,11 +116,11 @@ class BindingActivities:
         """
         async with auto_heartbeat():
             component = await self._require_quiet(request)
-            commands = self._catalog.get_type_of(await self._store.resources.get(request.resource)).backup
-            assert commands is not None, "a binding is refused without them"
+            kind = self._catalog.get_type_of(await self._store.resources.get(request.resource))
+            assert kind.backup is not None, "a binding is refused without them"
             source = await require_server(self._store, self._providers, request.app, component)
-            target = await require_server(self._store, self._providers, request.resource, RESOURCE_COMPONENT)
-            await copy_data(commands, source, target)
+            target = await require_resource_server(self._store, self._providers, kind, request.resource)
+            await copy_data(kind.backup, source, target)
             fault_injection.crash_if_fault_armed("binding.copied")
             await self._require_quiet(request)
             message = f"copied the data of {component} to {request.resource}"
@@ -113,23 +139,30 @@ class BindingActivities:
         await secrets.ensure(pending)
 
     @activity.defn
-    async def switch_password(self, name: str) -> int:
-        """Give the next password to the server, then make it the current one. Return the revision to restart."""
+    async def switch_password(self, name: str) -> PasswordSwitch:
+        """Give the next password to the server, then make it the current one."""
         async with auto_heartbeat():
             resource_type = await require_rotatable(self._store, self._catalog, name)
             password = await self._secrets.get(_name_next_secret(name))
             if resource_type.rotate:
-                server = await require_server(self._store, self._providers, name, RESOURCE_COMPONENT)
+                server = await require_resource_server(self._store, self._providers, resource_type, name)
                 await set_password(server, resource_type.rotate, password)
             fault_injection.crash_if_fault_armed("binding.password_set")
             await self._secrets.put(name_password_secret(name), password)
-            return (await self._store.apps.get(name)).revision
+            is_replicated = bool(await list_member_names(self._store, name))
+            return PasswordSwitch(revision=(await self._store.apps.get(name)).revision, is_replicated=is_replicated)
 
     @activity.defn
     async def finish_password_change(self, name: str) -> None:
-        """Delete the copy of a resource's new password, once its server has restarted."""
+        """Delete the copy of a resource's new password, once its server has it."""
         await self._secrets.delete(_name_next_secret(name))
         await self._add_event(name, "resource.rotated", "changed the password")
+
+    @activity.defn
+    async def find_restart_obstacle(self, name: str) -> str:
+        """Return why restarting a resource's members one at a time could cost the quorum, or "" if it cannot."""
+        report = (await self._store.resources.get(name)).replication
+        return report.mark_if_stale(self._clock()).describe_problem() if report else ""
 
     @activity.defn
     async def list_password_users(self, name: str) -> list[str]:

@@ -94,11 +94,13 @@ class RestoreActivities:
             created_at=self._clock(),
         )
         await self._store.backups.add_restore(restore)
+        parts = request.select_parts(backup).values()
         return RestorePlan(
             id=restore.id,
             is_missing=is_missing,
             deployment=deployment,
-            components=tuple(sorted({part.component for part in request.select_parts(backup).values()})),
+            components=tuple(sorted({part.component for part in parts})),
+            is_resource=backup.resource is not None,
             is_stopped=not await self._store.instances.list(app=request.app),
             skipped_jobs=next((each.names for each in newer if each.app == request.app), ()),
             schema_hint=" ".join(each.note for each in newer),
@@ -167,6 +169,12 @@ class RestoreActivities:
         async with auto_heartbeat(), self._locks.get(replacement.restore_id):
             await self._restorer.replace(await self._enter(replacement.restore_id, "replacing"), replacement.volumes)
             await self._enter(replacement.restore_id, "starting")
+
+    @activity.defn
+    async def await_restored_members(self, restore_id: str) -> None:
+        """Wait until the members of a replicated resource have formed a cluster around the restored data."""
+        async with auto_heartbeat():
+            await self._restorer.await_members(await self._store.backups.get_restore(restore_id))
 
     @activity.defn
     async def revert_volumes(self, replacement: ReplacementInput) -> None:

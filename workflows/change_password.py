@@ -7,9 +7,9 @@ from activities.node_selection import NodeSelectionActivities
 from activities.options import LOCAL_ACTIVITY_OPTIONS, SWITCH_PASSWORD_OPTIONS, node_task_queue
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentProgress
-from iarnet.models.resource_binding import RotateRequest
+from iarnet.models.resource_binding import PasswordSwitch, RotateRequest
 from iarnet.models.resource_type import RESOURCE_COMPONENT
-from iarnet.models.workflow_io import ChangeRequest, ChangeResult
+from iarnet.models.workflow_io import ChangeRequest
 from workflows.change.saga import ChangeSaga
 from workflows.runtime.activity_calls import execute_on_node
 from workflows.runtime.cancellation import shield_from_cancel
@@ -20,7 +20,11 @@ from workflows.runtime.workflow_id import require_workflow_id
 
 @workflow.defn
 class ChangePassword:
-    """Workflow that gives a resource a new password, and restarts its server with it. No payload has the password."""
+    """Workflow that gives a resource a new password, and restarts its server with it. No payload has the password.
+
+    The members of a replicated resource are left to `RotateCredentials`. They restart one at a time, which the
+    applications must not wait for.
+    """
 
     @single_input_workflow_init
     def __init__(self, request: RotateRequest) -> None:
@@ -28,7 +32,7 @@ class ChangePassword:
         self._restart: ChangeSaga | None = None
 
     @workflow.run
-    async def run(self, request: RotateRequest) -> ChangeResult:
+    async def run(self, request: RotateRequest) -> PasswordSwitch:
         """Store the next password, switch to it, and restart the server."""
         name = request.resource
         require_workflow_id(change_workflow_id(name))
@@ -36,8 +40,13 @@ class ChangePassword:
         await workflow.execute_local_activity_method(
             BindingActivities.generate_password, name, **LOCAL_ACTIVITY_OPTIONS
         )
-        self._restart = ChangeSaga("deploy", await shield_from_cancel(self._switch()))
-        result = await self._restart.run()
+        result = await shield_from_cancel(self._switch())
+        if not result.is_replicated:
+            restart = ChangeRequest(
+                app=name, cause="restart", fetch=False, revision=result.revision, restart=(RESOURCE_COMPONENT,)
+            )
+            self._restart = ChangeSaga("deploy", restart)
+            await self._restart.run()
         await workflow.execute_local_activity_method(
             BindingActivities.finish_password_change, name, **LOCAL_ACTIVITY_OPTIONS
         )
@@ -54,16 +63,14 @@ class ChangePassword:
         """Return the names of the instances that are being started or removed, which must not be healed."""
         return sorted(self._restart.held_instances) if self._restart else []
 
-    async def _switch(self) -> ChangeRequest:
+    async def _switch(self) -> PasswordSwitch:
         node = await workflow.execute_local_activity_method(
             NodeSelectionActivities.select_node, self._resource, **LOCAL_ACTIVITY_OPTIONS
         )
-        revision = await execute_on_node(
+        return await execute_on_node(
             node_task_queue(node),
             BindingActivities.switch_password,
             self._resource,
             summary="switch to the new password",
             options=SWITCH_PASSWORD_OPTIONS,
         )
-        restart = (RESOURCE_COMPONENT,)
-        return ChangeRequest(app=self._resource, cause="restart", fetch=False, revision=revision, restart=restart)

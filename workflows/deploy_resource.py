@@ -1,12 +1,16 @@
 """The `DeployResource` workflow. Workflow ID: `change.{resource}`."""
 
 from temporalio import workflow
+from temporalio.exceptions import FailureError
 
 from activities.options import FINISH_CHANGE_OPTIONS, LOCAL_ACTIVITY_OPTIONS, PLUGIN_OPTIONS
 from activities.resources import ResourceActivities
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.resource_changes import DeployResourceRequest, ResourceDeployment, ResourceResult
+from workflows.change.bindings import apply_read_addresses
+from workflows.change.data_steps import capture_failure
 from workflows.change.saga import ChangeSaga
 from workflows.runtime.cancellation import shield_from_cancel
 from workflows.runtime.interceptor import single_input_workflow_init
@@ -34,10 +38,22 @@ class DeployResource:
                 ResourceActivities.deploy_plugin_resource, plan.resource, **PLUGIN_OPTIONS
             )
             return ResourceResult(resource=request.resource)
-        self._change = ChangeSaga("deploy", plan.change)
-        result = await self._change.run()
+        try:
+            if plan.read_address == "before":
+                await apply_read_addresses(plan.resource, is_deployed=False)
+            self._change = ChangeSaga("deploy", plan.change)
+            result = await self._change.run()
+        except FailureError:
+            if plan.read_address == "before":
+                previous = plan.resource.model_copy(update={"settings": plan.previous_settings})
+                await capture_failure(apply_read_addresses(previous))
+            raise
         await shield_from_cancel(self._save_settings(plan))
-        return ResourceResult(resource=request.resource, notes=result.notes)
+        notes = result.notes
+        if plan.read_address == "after" and (failure := await capture_failure(apply_read_addresses(plan.resource))):
+            problem = f"A bound application did not get the address for reads: {failure.message}"
+            notes += (f"{WARNING_PREFIX}{problem} Deploy it again.",)
+        return ResourceResult(resource=request.resource, notes=notes)
 
     @workflow.query
     def progress(self) -> DeploymentProgress:

@@ -100,7 +100,10 @@ class RestoreBackup:
             return self._failure or self._add_unchanged(failure)
 
         self._deployment = saga = RestoreSaga(plan, partial(self._restore, plan.id), explain)
-        failure = await capture_failure(saga.run())
+        if not (failure := await capture_failure(saga.run())):
+            with ignore_cancellation():
+                failure = await shield_from_cancel(self._await_members())
+            failure = failure and self._describe_failed_start(failure)
         return self._failure or failure
 
     async def _migrate_clients(self, clients: tuple[str, ...]) -> DeploymentFailure | None:
@@ -191,6 +194,8 @@ class RestoreBackup:
             can_revert = self._safety_backup_id or states == {"missing"}
             return await self._roll_back(plan, failure) if can_revert else failure
         failure = await capture_failure(self._steps.resume())
+        if not (failure or self._deployment):
+            failure = await self._await_members()
         # What did not run on the earlier data is no reason to go back to it. The deployment reports what fails.
         if self._deployment or not failure:
             return None
@@ -201,6 +206,14 @@ class RestoreBackup:
             f"{failure.hint} To keep the restored data even then, run `iarnet apps stop {app}` and restore it again."
         )
         return await self._roll_back(plan, failure.model_copy(update={"hint": hint}))
+
+    async def _await_members(self) -> DeploymentFailure | None:
+        """Wait for a replicated resource, whose members count as healthy before they have a primary."""
+        if not (self._replacement and self._replacement.has_members):
+            return None
+        id = self._replacement.replacement.restore_id
+        waiting = self._steps.execute(RestoreActivities.await_restored_members, id, "wait for the members")
+        return await capture_failure(waiting)
 
     async def _roll_back(self, plan: ReplacementPlan, failure: DeploymentFailure) -> DeploymentFailure:
         """Put the earlier data back. If that fails, the instances stay stopped. Return the failure to record."""

@@ -7,7 +7,8 @@ from activities.bindings import BindingActivities
 from activities.errors import failure_to_application_error, to_deployment_failure
 from activities.options import LOCAL_ACTIVITY_OPTIONS
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
-from iarnet.models.resource_binding import RestartQuery, RotateRequest, RotationResult
+from iarnet.models.plan import WARNING_PREFIX
+from iarnet.models.resource_binding import PasswordSwitch, RestartQuery, RotateRequest, RotationResult
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult
 from workflows.change.children import execute_locked, execute_planned
 from workflows.runtime.cancellation import shield_from_cancel
@@ -41,11 +42,12 @@ class RotateCredentials:
         """Continue after every failure: the password may have changed all the same."""
         name, restarted = self._request.resource, []
         failures: dict[str, DeploymentFailure] = {}
+        switch: PasswordSwitch | None = None
         try:
             if self._request.resume:
                 await self._restart(name)
             else:
-                await execute_locked("ChangePassword", name, self._request, ChangeResult)
+                switch = await execute_locked("ChangePassword", name, self._request, PasswordSwitch)
         except FailureError as error:
             failures[name] = to_deployment_failure(error)
         for app in await workflow.execute_local_activity_method(
@@ -55,9 +57,27 @@ class RotateCredentials:
                 restarted += [app] if await self._restart(app) else []
             except FailureError as error:
                 failures[app] = to_deployment_failure(error)
+        notes: tuple[str, ...] = ()
+        try:
+            notes = await self._restart_members() if switch and switch.is_replicated else ()
+        except FailureError as error:
+            failures[name] = to_deployment_failure(error)
         if failures:
             raise failure_to_application_error(_summarize(name, failures))
-        return RotationResult(resource=name, restarted=tuple(restarted))
+        return RotationResult(resource=name, restarted=tuple(restarted), notes=notes)
+
+    async def _restart_members(self) -> tuple[str, ...]:
+        """End the sessions of the earlier password, unless that could cost the quorum. Return a warning if so."""
+        name = self._request.resource
+        if obstacle := await workflow.execute_local_activity_method(
+            BindingActivities.find_restart_obstacle, name, **LOCAL_ACTIVITY_OPTIONS
+        ):
+            return (
+                f"{WARNING_PREFIX}The members of {name} were not restarted, so open sessions continue. {obstacle} "
+                f"Run `iarnet apps restart {name}` once all of them run.",
+            )
+        await self._restart(name)
+        return ()
 
     async def _restart(self, app: str) -> ChangeResult | None:
         async def plan() -> ChangeRequest | None:

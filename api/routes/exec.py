@@ -14,6 +14,8 @@ from api.streaming.exec_memory_kills import MemoryKillReportingSession
 from api.streaming.exec_websocket import serve_exec_session
 from api.validation.reference_checks import not_running_error
 from api.validation.resource_apps import require_not_upgrading
+from api.views.replication import find_replication_template
+from iarnet.data.resources.replication import require_primary
 from iarnet.errors import Conflict, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName
 from iarnet.models.instance import ExecResult, Instance
@@ -52,8 +54,16 @@ async def exec_interactive(socket: WebSocket, app: AppName, component: Component
 
 
 async def select_running_instance(context: ApiContext, app: str, component: str, name: str | None) -> Instance:
-    """Return the running instance with this name, or the first one. Raises `NotFound` or `Conflict`."""
-    running = [i for i in await find_instances(context.store, app, component) if i.state == "running"]
+    """Return the running instance with this name, or the first one. Raises `NotFound` or `Conflict`.
+
+    The address of a replicated resource stands for its members, and by default for the primary.
+    """
+    if template := await find_replication_template(context, app, component):
+        await require_not_upgrading(context.store, app)
+        if name is None:
+            return await require_primary(context.store, context.providers, app, template)
+    found = await find_instances(context.store, app, None if template else component)
+    running = [i for i in found if i.state == "running"]
     if not running:
         raise not_running_error(app, component)
     instance = next((i for i in running if name in (None, i.name)), None)

@@ -16,6 +16,7 @@ from api.streaming.log_position import EPOCH, LogPosition
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
 from api.views.logs import MAX_BUFFERED_TAIL, LogEntry, LogMarker, LogProblem, LogReader, LogSelection, MergedLog
+from api.views.replication import find_replication_template
 from iarnet.errors import InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.instance import Instance
@@ -76,6 +77,8 @@ async def get_logs(
     if last_event_id and not resumable:
         message = "`Last-Event-ID` requires `resumable`."
         raise InvalidInput(message, where="Last-Event-ID", hint="Add `follow=true&resumable=true`.")
+    if await find_replication_template(context, app, component):
+        component = None  # the address of a replicated resource stands for all its members
     selection = LogSelection(app, component, tail, since, until, search)
     if not follow:
         if after or tail > MAX_BUFFERED_TAIL:

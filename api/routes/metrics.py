@@ -67,6 +67,7 @@ async def _render_stored_metrics(context: ApiContext, principal: Principal, proj
         iter([node_metrics.build_storage_family(storage, views)]),
         node_metrics.build_app_families(views, await load_reported_records(store)),
         node_metrics.build_deployment_families(views),
+        node_metrics.build_replication_families(await store.resources.list_resources(projects), context.clock()),
         node_metrics.build_queue_families(queued, context.clock()),
         node_metrics.build_model_families(await list_monthly_usage(context, principal, projects=projects)),
     ]

@@ -99,7 +99,7 @@ def _decode(request: Message, body: type[_Body]) -> _Body:
 
 
 def _encode(view: ManagedResourceView) -> pb.Resource:
-    fields = view.model_dump(mode="json", exclude={"run", "model", "preparation"})
+    fields = view.model_dump(mode="json", exclude={"run", "model", "preparation", "replication"})
     fields["config"] = {name: format_setting(value) for name, value in view.config.items()}
     if isinstance(view, ResourceAccepted) and view.run:
         fields["follow"] = view.run.follow

@@ -8,10 +8,13 @@ from api.runs.starter import RunAccepted
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp, Value
 from iarnet.models.managed_resource import ManagedKind, ModelPreparation, ResourceConfig, ResourcePlacement
 from iarnet.models.project import ProjectName
+from iarnet.models.replication import ReplicationReport
 from iarnet.models.resource_type import Setting, SettingName
 from iarnet.models.resource_url import MAX_URL_LENGTH
 
-ResourceStatus = Literal["pending", "deploying", "restoring", "ready", "unhealthy", "failed", "stopped", "deleting"]
+ResourceStatus = Literal[
+    "pending", "deploying", "restoring", "ready", "degraded", "unhealthy", "failed", "stopped", "deleting"
+]
 
 _Config = Annotated[
     dict[SettingName, StrictBool | StrictInt | StrictFloat | StrictStr],
@@ -62,9 +65,11 @@ class ManagedResourceView(Value):
         id: Its name. One of the kind `template` runs as the component `server` of the application with this name.
         type: For the kind `external`, what the scheme of `url` stands for.
         config: The value of every setting of its type.
+        status: A replicated database is `degraded` while it lacks a member, and `unhealthy` while it refuses writes.
         message: Why it is not ready.
         url: The address of an external resource or a plugin's, without the password.
-        provider_id: Where it runs, or holds capacity.
+        provider_id: Where it or its primary runs, or where it holds capacity.
+        replication: The members of a replicated database that is running.
         allocation_id: For the kind `capacity`, the allocation that tasks and claims name to run in it.
         bound_apps: The applications that it is bound to.
         is_configured: Whether a node's configuration file declares it.
@@ -86,6 +91,7 @@ class ManagedResourceView(Value):
     is_configured: bool
     model: str
     preparation: ModelPreparation | None
+    replication: ReplicationReport | None
     created_by: str
     created_at: Timestamp
 

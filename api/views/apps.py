@@ -9,6 +9,7 @@ from pydantic import Field
 
 from api.context import ApiContext
 from api.runs.status import WorkflowRunMonitor
+from api.views.replication import explain_replication, load_replication_report
 from iarnet.analysis.service.cache import find_analysis
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import App, AppStatus, Revision
@@ -21,6 +22,8 @@ from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.problem import Problem
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderState
+from iarnet.models.replication import ReplicationReport
+from iarnet.models.resource_type import RESOURCE_COMPONENT
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
@@ -109,6 +112,8 @@ class AppView(Value):
     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
     `single_points_of_failure` is empty in lists, and for an application without `high_availability`.
+    `replication` has the members of a replicated resource, and is null in lists. While that refuses writes or lacks a
+    member, `status` is `degraded`.
     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
     `controller` names the node that controls the application, and is empty if that is the answering node. While it
     does not answer, `status` is `unknown`, and `problems` has the reason.
@@ -133,6 +138,7 @@ class AppView(Value):
     single_points_of_failure: tuple[Problem, ...] = ()
     warnings: tuple[AnalysisWarning, ...] = ()
     traffic: AppTraffic | None = None
+    replication: ReplicationReport | None = None
     is_node_overloaded: bool = False
     created_at: Timestamp
     updated_at: Timestamp
@@ -185,7 +191,27 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
         points = await load_failure_points(store, context.node, found.revision, running, replicas)
         points += await load_ingress_failure_points(store, context.domain_servers, found.revision)
     update = {"components": tuple(components), "problems": problems, "single_points_of_failure": tuple(points)}
-    return view.model_copy(update=update)
+    view = view.model_copy(update=update)
+    has_members = found.revision and found.revision.members
+    resource = await store.resources.find(name) if has_members else None
+    report = await load_replication_report(context, resource, found.app) if resource else None
+    return _add_replication(view, report) if report else view
+
+
+def _add_replication(view: AppView, report: ReplicationReport) -> AppView:
+    """Let the state of a replicated resource follow that of its cluster, which running instances do not show."""
+    problems = explain_replication(view.name, report)
+    address: ComponentState = "running" if not problems else "degraded"
+    if not (report.accepts_writes or report.is_stale):
+        address = "failed"
+    components = (
+        c.model_copy(update={"state": address}) if c.name == RESOURCE_COMPONENT else c for c in view.components
+    )
+    changes = {"replication": report, "components": tuple(components)}
+    if view.status in CHANGING_STATUSES:
+        return view.model_copy(update=changes)
+    status = "degraded" if problems and view.status == "running" else view.status
+    return view.model_copy(update={**changes, "status": status, "problems": (*problems, *view.problems)})
 
 
 async def load_app_views(store: Store, apps: Sequence[App]) -> list[AppView]:

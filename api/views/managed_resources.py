@@ -1,15 +1,18 @@
 """The status of managed resources, derived from their applications, health checks and allocations."""
 
+import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from api.context import ApiContext
 from api.schemas.resources import ManagedResourceView, ResourceStatus, ResourceTypeView
 from api.views.apps import AppView, load_app_views
+from api.views.replication import load_replication_report
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import NotFound
 from iarnet.models.app import AppStatus
 from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.replication import ReplicationReport
 from iarnet.scheduling.queue.allocation_lifecycle import derive_status
 
 _STATUS_OF_APP: dict[AppStatus, ResourceStatus] = {
@@ -41,12 +44,15 @@ async def load_resource_views(context: ApiContext, resources: Sequence[ManagedRe
     bindings = await store.resource_bindings.list_bindings()
     restores = await store.backups.list_restores(projects, is_open=True) if names else []
     restoring = {each.app for each in restores if each.status == "running" and not each.verify_only}
+    by_name = {app.name: app for app in apps}
+    reports = await asyncio.gather(*(load_replication_report(context, r, by_name.get(r.name)) for r in resources))
     views = []
-    for resource in resources:
+    for resource, report in zip(resources, reports, strict=True):
         if resource.kind == "capacity":
             state = await _describe_capacity(context, resource)
         elif resource.kind == "template":
             state = _describe_app(resource, app_views.get(resource.name))
+            state = _describe_members(state, report) if report else state
             state = state._replace(status="restoring", message="") if resource.name in restoring else state
         else:
             state = _describe_health(resource)
@@ -60,6 +66,7 @@ async def load_resource_views(context: ApiContext, resources: Sequence[ManagedRe
                 is_configured=bool(resource.configured_by),
                 model=resource.model,
                 preparation=resource.preparation,
+                replication=report,
                 created_by=resource.actor,
             )
         )
@@ -95,13 +102,25 @@ def _describe_app(resource: ManagedResource, app: AppView | None) -> _State:
         message = f"It is being upgraded. If that has stopped, run `iarnet resources set {resource.name}`."
         return _State("deploying", message, provider_id)
     failure = app.deployment.failure if app.deployment else None
-    if status == "ready" and any(component.state != "running" for component in app.components):
+    if status == "ready" and any(each.state != "running" for each in app.components if each.replicas):
         status = "unhealthy"
     if status == "stopped" and failure and not app.revision:
         status = "failed"
     if status == "unhealthy":
         return _State(status, f"Its server is not running. See `iarnet status {resource.name}`.", provider_id)
     return _State(status, failure.message if failure and status == "failed" else "", provider_id)
+
+
+def _describe_members(state: _State, report: ReplicationReport) -> _State:
+    """Return the state of a replicated resource, given the one that its instances amount to."""
+    provider_id = next((each.provider_id for each in report.members if each.role == "primary"), state.provider_id)
+    if state.status not in ("ready", "unhealthy", "failed"):
+        return state._replace(provider_id=provider_id)
+    if problem := report.describe_problem():
+        return _State("degraded" if report.accepts_writes or report.is_stale else "unhealthy", problem, provider_id)
+    if state.status == "unhealthy":
+        return _State("degraded", "The node does not see all its instances running.", provider_id)
+    return state._replace(provider_id=provider_id)
 
 
 def _describe_health(resource: ManagedResource) -> _State:

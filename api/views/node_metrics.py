@@ -19,9 +19,11 @@ from iarnet.models.app import AppStatus
 from iarnet.models.deployment import DeploymentStatus
 from iarnet.models.host import HostUsage
 from iarnet.models.instance import InstanceRecord
+from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import Peer, PeerStatus
 from iarnet.models.node_process import ProcessStatus, ProcessTable
 from iarnet.models.provider import ProviderState
+from iarnet.models.replication import MemberRole
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskKind
 from iarnet.models.token_usage import ModelUsage
@@ -142,6 +144,24 @@ def build_deployment_families(apps: Sequence[AppView]) -> Iterator[Metric]:
         ("app",),
         (((d.app,), (d.finished_at - d.started_at).total_seconds()) for d in latest if d.finished_at),
     )
+
+
+def build_replication_families(resources: Iterable[ManagedResource], now: datetime) -> Iterator[Metric]:
+    """Yield the metrics of replicated databases. A stale report has only the time of its check."""
+    reports = [(each.name, each.replication.mark_if_stale(now)) for each in resources if each.replication]
+    times = (((name,), report.checked_at.timestamp()) for name, report in reports)
+    yield _gauge("database_checked_timestamp_seconds", "When its members were last checked.", ("resource",), times)
+    reports = [(name, report) for name, report in reports if not report.is_stale]
+    writable = (((name,), report.accepts_writes) for name, report in reports)
+    yield _gauge("database_writable", "Whether a replicated database accepts writes.", ("resource",), writable)
+    labels = ("resource", "member")
+    members = [((name, each.name), each) for name, report in reports for each in report.members]
+    up = ((values, each.state == "running") for values, each in members)
+    yield _gauge("database_member_up", "Whether a member accepts connections.", labels, up)
+    roles = (((*values, role), each.role == role) for values, each in members for role in get_args(MemberRole))
+    yield _gauge("database_member_role", "1 for the current role of a member.", (*labels, "role"), roles)
+    lags = ((values, each.lag_bytes) for values, each in members if each.lag_bytes is not None)
+    yield _gauge("database_member_lag_bytes", "Write-ahead log that a member has not stored yet.", labels, lags)
 
 
 def build_provider_families(states: Sequence[ProviderState]) -> Iterator[Metric]:

@@ -45,6 +45,9 @@ Metric = Literal[
     "memory_percent",
     "storage_percent",
     "down_replicas",
+    "writes_refused",
+    "missing_members",
+    "replication_lag_bytes",
     "certificate_days_left",
     "receiver_failures",
     "disk_percent",
@@ -67,6 +70,7 @@ class MetricDefinition(NamedTuple):
 METRIC_DEFINITIONS: dict[Metric, MetricDefinition] = dict.fromkeys(get_args(Metric), MetricDefinition()) | {
     "error_share": MetricDefinition(maximum=1),
     "memory_percent": MetricDefinition(maximum=100),
+    "writes_refused": MetricDefinition(maximum=1),
     "receiver_failures": MetricDefinition("project"),
     "disk_percent": MetricDefinition("node", 100),
     "host_cpu_percent": MetricDefinition("node", 100),

@@ -12,6 +12,7 @@ from iarnet.models.backup_target import TargetName
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.managed_resource import ResourceConfig
+from iarnet.models.resource_type import RESOURCE_COMPONENT
 from iarnet.models.workflow_io import ChangeRequest
 
 BACKUP_WORKFLOW = "BackupApp"
@@ -55,10 +56,14 @@ class BackupPart(Value):
 
 
 class ResourceOrigin(Value):
-    """The type and settings of a resource, from which a restore can create it again."""
+    """The type and settings of a resource, from which a restore can create it again.
+
+    `primary` is the member of a replicated resource that was last seen in that role.
+    """
 
     type: str = Field(examples=["postgres"])
     settings: ResourceConfig
+    primary: str = ""
 
 
 class Backup(Value):
@@ -119,6 +124,11 @@ class Backup(Value):
     def is_whole(self) -> bool:
         """Whether it has all planned parts, and they are consistent."""
         return len(self.parts) >= self.planned_parts and all(part.is_consistent for part in self.parts)
+
+    @property
+    def has_member_files(self) -> bool:
+        """Whether it has the volumes of a replicated resource's members."""
+        return self.resource is not None and any(part.component != RESOURCE_COMPONENT for part in self.parts)
 
     def with_parts(self, *added: BackupPart) -> "Backup":
         """Return the backup with more parts. They replace those with the same paths."""
@@ -264,8 +274,16 @@ class RestoreRequest(WorkflowRequest):
             raise Forbidden(message, where=self.app, hint="Ask an administrator to restore it.")
 
     def select_parts(self, backup: Backup) -> dict[int, BackupPart]:
-        """Return the requested parts of a backup, by index."""
-        return {n: p for n, p in enumerate(backup.parts) if not self.components or p.component in self.components}
+        """Return the requested parts of a backup, by index. Of the members' files, a restore takes one copy."""
+        names = self.components
+        if backup.has_member_files and not self.verify_only:
+            names = (self.select_member(backup),)
+        return {n: p for n, p in enumerate(backup.parts) if not names or p.component in names}
+
+    def select_member(self, backup: Backup) -> str:
+        """Return whose files stand for a replicated resource: those requested, else the primary's, else any."""
+        primary = backup.resource.primary if backup.resource else ""
+        return min(self.components or [p.component for p in backup.parts], key=lambda name: name != primary)
 
 
 class RestoreResult(Value):
@@ -379,7 +397,8 @@ class StagedVolume(Value):
 class RestorePlan(Value):
     """A recorded restore, and the deployment that it is part of if its application must start or migrate.
 
-    `components` get data. With `is_stopped`, the application has no instances. With `is_missing`, it is first
+    `components` get data, or with `is_resource`, whichever components serve the resource.
+    With `is_stopped`, the application has no instances. With `is_missing`, it is first
     created from the manifest, and only then has a deployment. `skipped_jobs` are newer than the backup, and
     `schema_hint` says what to do about them. `clients` are bound to the restored resource, and migrate it afterward.
     """
@@ -388,6 +407,7 @@ class RestorePlan(Value):
     is_missing: bool = False
     deployment: ChangeRequest | None = None
     components: tuple[ComponentName, ...] = ()
+    is_resource: bool = False
     is_stopped: bool = False
     skipped_jobs: tuple[ComponentName, ...] = ()
     schema_hint: str = ""
@@ -437,11 +457,15 @@ class ReplacementInput(Value):
 
 
 class ReplacementPlan(Value):
-    """A replacement, the instances that are stopped for it, and the targets to try for its safety backup."""
+    """A replacement, the instances that are stopped for it, and the targets to try for its safety backup.
+
+    With `has_members`, the restore is complete only once they have formed a cluster around the data.
+    """
 
     replacement: ReplacementInput
     paused: tuple[RestartInput, ...]
     safety_targets: tuple[TargetName, ...]
+    has_members: bool = False
 
 
 class SafetyBackupInput(Value):

@@ -10,6 +10,7 @@ from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.environment import PreviewOwner
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.quantity import format_size
+from iarnet.models.replication import ReplicationReport
 
 ManagedKind = Literal["template", "external", "capacity", "plugin"]
 """What stands behind a resource: an application of the same name, a URL, an allocation, or a plugin's code."""
@@ -72,6 +73,8 @@ class ManagedResource(Value):
         allows_local: Whether `url` may name the node's machine or a private network, as an administrator's may.
         configured_by: The node whose configuration file declares it, if any.
         allocation_id: The allocation that holds its capacity.
+        replication: The latest state of its members, while it runs with several replicas.
+        last_primary: The member that was last seen as the primary, also while there is none or all are stopped.
         preview: The preview that has created it, with which it is deleted (decision 0264).
         is_deleting: Its deletion has begun, so nothing may be bound to it.
         is_upgrading: A major upgrade has begun and not ended, so nothing may write to it (decision 0180).
@@ -92,6 +95,8 @@ class ManagedResource(Value):
     configured_by: str = ""
     allocation_id: str = ""
     health: ResourceHealth | None = None
+    replication: ReplicationReport | None = None
+    last_primary: str = ""
     preview: PreviewOwner | None = None
     is_deleting: bool = False
     is_upgrading: bool = False

@@ -79,6 +79,8 @@ class ResourceBinding(BindingOptions):
         password_secret: The stored name of the resource's password, if it has one.
         port: The resource's port, if it is reached through a firewall rule.
         access_port: That rule's port at the gateway. The store assigns it.
+        read_port: The port of a replicated resource that leads to its replicas. It has a rule of its own.
+        read_access_port: That rule's port at the gateway.
         mount: The resource's volume, if components mount it.
         is_exclusive: Only one process may write to `mount`.
     """
@@ -89,6 +91,8 @@ class ResourceBinding(BindingOptions):
     password_secret: str | None = None
     port: int | None = None
     access_port: int | None = None
+    read_port: int | None = None
+    read_access_port: int | None = None
     mount: SharedMount | None = None
     is_exclusive: bool = False
     created_at: Timestamp
@@ -182,6 +186,13 @@ class RotateRequest(WorkflowRequest):
     resume: bool = False
 
 
+class PasswordSwitch(Value):
+    """A resource whose server has its new password. `revision` is the one to restart."""
+
+    revision: int
+    is_replicated: bool = False
+
+
 class RestartQuery(Value):
     """An application that may run with an earlier password of a resource."""
 
@@ -195,9 +206,10 @@ class RotationResult(Value):
 
     resource: AppName
     restarted: tuple[AppName, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
-def format_address_placeholder(resource: str, part: Literal["host", "port"]) -> str:
+def format_address_placeholder(resource: str, part: Literal["host", "port", "read_port"]) -> str:
     """Return the text that stands for a part of a resource's address, which depends on the client's provider."""
     return f"{{{{{resource}.{part}}}}}"
 

@@ -39,12 +39,15 @@ class ResourceDeployment(Value):
         resource: The resource as it will be.
         change: The deployment of its application; None if a plugin deploys it.
         upgrade: How its data reaches another major version, if it has to or an upgrade is incomplete.
+        read_address: When its bindings get another address for reads: `before` its replicas are removed, or `after`
+            the change.
     """
 
     resource: ManagedResource
     change: ChangeRequest | None = None
     upgrade: Literal["in-place", "restore"] | None = None
     previous_settings: ResourceConfig = {}
+    read_address: Literal["before", "after"] | None = None
 
 
 class ResourceDeletion(Value):

@@ -151,6 +151,7 @@ class ReplicationTemplate(Value):
         memory_overhead: The memory that a member needs besides that of the server, such as `128Mi`.
         check_port: The port of `primary_path` and `replica_path`, which answer 200 in a member with that role.
         read_port: The port of the resource's address that leads to the replicas.
+        read_env: The variables that bindings get besides `binding.env`. Their `{{port}}` is `read_port`.
         status: Prints a `ReplicationStatus` as JSON, also without a quorum.
         wait: Waits until writes are accepted and every member is current, or those whose names are appended. It
             gives up after 10 minutes without progress.
@@ -169,6 +170,7 @@ class ReplicationTemplate(Value):
     primary_path: str = Field(pattern=r"^/\S*$")
     replica_path: str = Field(pattern=r"^/\S*$")
     read_port: PortNumber
+    read_env: dict[EnvName, str] = {}
     status: Command
     wait: Command
     step_down: Command
@@ -258,6 +260,8 @@ class ResourceType(Value):
         available_names = {name for name, source in (available | {"password": self.has_password}).items() if source}
         _check_placeholders("component", self.component, known)
         _check_placeholders("binding.env", self.binding.env, known | available_names)
+        if self.replication:
+            _check_placeholders("replication.read_env", self.replication.read_env, known | available_names)
         if self.binding.mount:
             _check_placeholders("binding.mount", self.binding.mount.path, known)
         if self.component and self.binding.mount and self.binding.mount.volume not in self.volumes:

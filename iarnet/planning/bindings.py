@@ -26,6 +26,9 @@ def map_addresses(revision: Revision, get_service_host: GetServiceHost | None = 
         port = binding.port if get_service_host else binding.access_port
         found[format_address_placeholder(binding.resource, "host")] = host
         found[format_address_placeholder(binding.resource, "port")] = str(port)
+        if binding.read_port:
+            port = binding.read_port if get_service_host else binding.read_access_port
+            found[format_address_placeholder(binding.resource, "read_port")] = str(port)
     return found
 
 

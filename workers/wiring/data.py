@@ -24,6 +24,7 @@ from iarnet.data.backups.snapshots import Snapshotter
 from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.members import MemberReplacer
 from iarnet.data.resources.monitor import ResourceMonitor
+from iarnet.data.resources.replication_monitor import ReplicationMonitor
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.moves import VolumeMover
 from workers.adapters.backups import create_backup_schedule_controller
@@ -44,7 +45,9 @@ def wire_data(node: NodeAdapters) -> Wiring:
     moves, transfers = MoveActivities(mover), TransferActivities(helpers)
 
     targets = node.backup_targets
+    replication = ReplicationMonitor(store, providers, catalog, clock)
     restorer = Restorer(
+        replication=replication,
         store=store,
         secrets=secrets,
         providers=providers,
@@ -100,7 +103,8 @@ def wire_data(node: NodeAdapters) -> Wiring:
             *(resources.deploy_plugin_resource, resources.delete_plugin_resource, resources.begin_resource_deletion),
             *(resources.abort_resource_deletion, resources.finish_resource_deletion),
             *(bindings.add_binding, bindings.check_unbinding, bindings.update_binding, bindings.plan_binding_change),
-            *(bindings.generate_password, bindings.finish_password_change),
+            *(bindings.update_read_addresses, bindings.close_unused_paths),
+            *(bindings.generate_password, bindings.finish_password_change, bindings.find_restart_obstacle),
             *(bindings.list_password_users, bindings.plan_password_restart),
             node_backups.report_failed_node_backup,
         ],
@@ -114,6 +118,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
             *(manifests.prepare_bound_resources, manifests.recreate_app),
             BackupPurgeActivities(janitor, name).purge_backups,
             *(restores.stage_restore, restores.check_safety_backup, restores.remove_scratch),
+            restores.await_restored_members,
             *(restores.plan_restore, restores.plan_replacement, restores.replace_volumes, restores.revert_volumes),
             *(bindings.copy_binding_data, bindings.switch_password),
             node_backups.back_up_node,
@@ -126,6 +131,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
             "recovered": [
                 create_volume_janitor(helpers, mover, node.client, name),
                 create_backup_schedule_controller(store, node.client, is_nightly=settings.backups.nightly),
+                replication.controller,
                 janitor.controller,
                 scanner.controller,
                 MemberReplacer(store, providers, catalog, node.watches.changes.converge, clock).controller,

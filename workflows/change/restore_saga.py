@@ -79,7 +79,10 @@ class RestoreSaga(ChangeSaga):
 
     def _select_images(self, plan: Plan) -> Plan:
         """Leave out the other components, whose builds must not keep the data from being restored."""
-        deploys = [op for op in plan.operations if op.component in self._restore_plan.components and op.spec]
+        restored = self._restore_plan
+        deploys = [
+            op for op in plan.operations if op.spec and (restored.is_resource or op.component in restored.components)
+        ]
         images = {op.spec.image for op in deploys if op.spec}
         builds = [op for op in plan.operations if op.build and op.build.image in images]
         return select_image_operations(plan.model_copy(update={"operations": (*builds, *deploys)}))

@@ -5,13 +5,17 @@ from datetime import datetime
 from iarnet.data.bindings.connections import build_model_binding, describe_connection
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource, create_resource
+from iarnet.data.resources.members import is_replicated
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.backup import Backup
 from iarnet.models.environment import Environment, PreviewDatabase, PreviewOwner
 from iarnet.models.managed_resource import ManagedResource, ResourcePlacement
+from iarnet.models.members import REPLACE_AFTER_SETTING, REPLICAS_SETTING, SYNCHRONOUS_SETTING
 from iarnet.models.resource_binding import BindingOptions, ResourceBinding
 from iarnet.store.base import Store
 from iarnet.store.named_volumes import find_volume_provider
+
+_MEMBER_SETTINGS = (REPLICAS_SETTING, SYNCHRONOUS_SETTING, REPLACE_AFTER_SETTING)
 
 
 async def needs_databases(store: Store, app: str) -> bool:
@@ -45,11 +49,14 @@ async def create_databases(
         _require_template(source, environment)
         is_restored = preview.databases == "backup" and catalog.get_type_of(source).volumes
         backup = await _select_backup(store, source, app) if is_restored else None
+        settings = backup.resource.settings if backup and backup.resource else source.settings
+        if is_replicated(catalog.get_type_of(source), settings):  # its data is disposable
+            settings = {key: value for key, value in settings.items() if key not in _MEMBER_SETTINGS}
         resource = build_resource(
             catalog,
             owner.derive_resource_name(source.name),
             source.type,
-            backup.resource.settings if backup and backup.resource else source.settings,
+            settings,
             project=source.project,
             actor=actor,
             now=now,
@@ -71,7 +78,8 @@ async def bind_database(store: Store, catalog: ResourceCatalog, database: Previe
     """Bind a resource that runs with its data. The binding also records that it is complete. Idempotent."""
     resource = await store.resources.get(database.binding.resource)
     origin = {"app": database.app, "created_at": resource.created_at, "created_by": resource.actor}
-    connection = describe_connection(catalog, resource, database.binding)
+    originals = await store.resource_bindings.list_bindings(resource=database.source)
+    connection = describe_connection(catalog, resource, database.binding, originals)
     await store.resource_bindings.add(ResourceBinding.model_validate(dict(database.binding) | connection | origin))
 
 

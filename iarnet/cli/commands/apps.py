@@ -29,6 +29,7 @@ from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.problems import format_app_status, print_problems
 from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.published_addresses import format_published_address
+from iarnet.cli.replication import print_members
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
@@ -146,6 +147,7 @@ def show_status(ctx: typer.Context, app: AppFilterArgument = None) -> None:
     _print_status_header(session, found)
     _print_overload(session, [found])
     _print_components(session, found["components"], usage["instances"])
+    print_members(session.output, found["replication"])
     _print_domains(session, domains)
     print_problems(session.output, found["problems"])
     for point in found["single_points_of_failure"]:

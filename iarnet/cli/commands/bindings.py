@@ -119,14 +119,14 @@ def rotate_credentials(
 ) -> None:
     """Give a resource a new password.
 
-    Its server restarts, and then each application that uses the password.
+    Its server restarts, and so does each application that uses the password.
     """
     session = get_session(ctx)
     question = f"Change the password of {validate_resource_name(name)}, and restart it and its applications?"
     confirm_action(session, question, yes=yes)
 
     def describe(outcome: RunOutcome) -> str:
-        apps = result["restarted"] if (result := outcome.end["result"]) and "restarted" in result else []
+        apps: list[str] = result["restarted"] if (result := outcome.end["result"]) and "restarted" in result else []
         restarted = f" Restarted {', '.join(apps)}." if apps else ""
         return f"Changed the password of {name}.{restarted}"
 

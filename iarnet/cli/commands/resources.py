@@ -11,6 +11,7 @@ from iarnet.cli.commands.exec import exec_command
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import follow_run
+from iarnet.cli.replication import print_members, summarize_members
 from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
@@ -37,7 +38,10 @@ def list_resources(ctx: typer.Context) -> None:
         for each in found["resources"]
     ]
     columns = ("name", "type", "status", "location", "bound to")
-    return session.output.print_project_table(columns, rows, [each["project"] for each in found["resources"]])
+    session.output.print_project_table(columns, rows, [each["project"] for each in found["resources"]])
+    for each in (each for each in found["resources"] if each["replication"] and each["message"]):
+        session.output.print_text(f"{each['id']}: {each['message']}", style="yellow")
+    return None
 
 
 def list_types(
@@ -78,6 +82,7 @@ def show_resource(
     _print_status(session, found)
     for key, value in [*found["config"].items(), ("bound to", ", ".join(found["bound_apps"]) or "nothing")]:
         session.output.print_text(f"  {key}: {value}")
+    print_members(session.output, found["replication"])
     return _print_connection(session, name, connection)
 
 
@@ -248,6 +253,8 @@ def _print_connection(session: CliSession, name: str, connection: schemas.Resour
 
 
 def _locate(resource: schemas.ManagedResourceView) -> str:
+    if resource["replication"]:
+        return summarize_members(resource["replication"])
     allocation = f"allocation {resource['allocation_id']}" if resource["allocation_id"] else ""
     return ", ".join(filter(None, (resource["url"], resource["provider_id"], allocation)))
 

@@ -1777,6 +1777,18 @@ class LoginBody(TypedDict):
 
 
 @final
+class MemberReport(TypedDict):
+    name: str
+    role: NotRequired[Literal['primary', 'replica', 'unknown']]
+    state: NotRequired[Literal['running', 'starting', 'cloning', 'joining', 'unreachable']]
+    lag_bytes: NotRequired[int | None]
+    timeline: NotRequired[int | None]
+    is_synchronous: NotRequired[bool]
+    is_current: NotRequired[bool]
+    provider_id: NotRequired[str]
+
+
+@final
 class MembershipProblem(TypedDict):
     code: str
     message: str
@@ -2181,15 +2193,6 @@ class PoolBody(TypedDict):
 class PoolNode(TypedDict):
     id: str
     name: str
-
-
-@final
-class PortBackends(TypedDict):
-    components: list[str]
-    port: int
-    check_port: int
-    check_path: str
-    fallback_path: NotRequired[str | None]
 
 
 @final
@@ -2701,6 +2704,16 @@ class ReplayReport(TypedDict):
 
 
 @final
+class ReplicationReport(TypedDict):
+    members: list[MemberReport]
+    has_quorum: bool
+    accepts_writes: bool
+    reason: NotRequired[str]
+    checked_at: str
+    is_stale: NotRequired[bool]
+
+
+@final
 class ResolvedInput(TypedDict):
     name: NotRequired[str]
     file_set: str
@@ -2744,6 +2757,7 @@ class ResourceForm(TypedDict):
 class ResourceOrigin(TypedDict):
     type: str
     settings: dict[str, bool | int | float | str]
+    primary: NotRequired[str]
 
 
 @final
@@ -3708,6 +3722,9 @@ class ThresholdCondition(TypedDict):
         'memory_percent',
         'storage_percent',
         'down_replicas',
+        'writes_refused',
+        'missing_members',
+        'replication_lag_bytes',
         'certificate_days_left',
         'receiver_failures',
         'disk_percent',
@@ -4185,6 +4202,7 @@ class ResourceResult(TypedDict):
 class RotationResult(TypedDict):
     resource: str
     restarted: NotRequired[list[str]]
+    notes: NotRequired[list[str]]
 
 
 @final
@@ -5073,7 +5091,9 @@ class ManagedResourceView(TypedDict):
     type: str
     kind: Literal['template', 'external', 'capacity', 'plugin']
     config: dict[str, bool | int | float | str]
-    status: Literal['pending', 'deploying', 'restoring', 'ready', 'unhealthy', 'failed', 'stopped', 'deleting']
+    status: Literal[
+        'pending', 'deploying', 'restoring', 'ready', 'degraded', 'unhealthy', 'failed', 'stopped', 'deleting'
+    ]
     message: str
     url: str
     provider_id: str
@@ -5082,6 +5102,7 @@ class ManagedResourceView(TypedDict):
     is_configured: bool
     model: str
     preparation: ModelPreparation | None
+    replication: ReplicationReport | None
     created_by: str
     created_at: str
 
@@ -5466,7 +5487,9 @@ class ResourceAccepted(TypedDict):
     type: str
     kind: Literal['template', 'external', 'capacity', 'plugin']
     config: dict[str, bool | int | float | str]
-    status: Literal['pending', 'deploying', 'restoring', 'ready', 'unhealthy', 'failed', 'stopped', 'deleting']
+    status: Literal[
+        'pending', 'deploying', 'restoring', 'ready', 'degraded', 'unhealthy', 'failed', 'stopped', 'deleting'
+    ]
     message: str
     url: str
     provider_id: str
@@ -5475,6 +5498,7 @@ class ResourceAccepted(TypedDict):
     is_configured: bool
     model: str
     preparation: ModelPreparation | None
+    replication: ReplicationReport | None
     created_by: str
     created_at: str
     run: RunAccepted | None
@@ -5525,6 +5549,8 @@ class ResourceBinding(TypedDict):
     password_secret: NotRequired[str | None]
     port: NotRequired[int | None]
     access_port: NotRequired[int | None]
+    read_port: NotRequired[int | None]
+    read_access_port: NotRequired[int | None]
     mount: NotRequired[SharedMount | None]
     is_exclusive: NotRequired[bool]
     created_at: str
@@ -6623,6 +6649,7 @@ class AppView(TypedDict):
     single_points_of_failure: NotRequired[list[Problem]]
     warnings: NotRequired[list[AnalysisWarning]]
     traffic: NotRequired[AppTraffic | None]
+    replication: NotRequired[ReplicationReport | None]
     is_node_overloaded: NotRequired[bool]
     created_at: str
     updated_at: str

@@ -20,6 +20,8 @@ def plan_backup(
 ) -> BackupPlan:
     """Return the dumps and the volumes to save. Instances that share a volume are in one group.
 
+    A replicated resource has one dump. Only while none of its members runs are their volumes copied.
+
     Raises:
         InvalidComponent: A requested component has no volumes.
         Conflict: There is no volume and no bound resource, or a volume exists on several providers.
@@ -28,9 +30,13 @@ def plan_backup(
     if not (holders or resources):
         hint = f"Only volumes are backed up. See `iarnet volumes ls {options.app}`."
         raise Conflict(f"{options.app} has no volume.", where=options.app, hint=hint)
-    require_components(options.components, {each.spec.component for each in holders}, options.app)
+    require_components(options.components, {each.dump_component for each in holders}, options.app)
+    if member := next((h for h in holders if h.is_member and h.commands and h.is_running and not h.is_lost), None):
+        place = {"instance": member.instance.name, "provider_id": member.instance.provider_id}
+        dump = PartSource(component=member.dump_component, volume="", covers=(), **place)
+        return BackupPlan(id=id, groups=(SourceGroup(dumps=(dump,), volumes=()),))
     groups: list[list[DataInstance]] = []
-    for holder in (each for each in holders if each.spec.component in (options.components or [each.spec.component])):
+    for holder in (each for each in holders if each.dump_component in (options.components or [each.dump_component])):
         sharing = [group for group in groups if any({*each.keys} & {*holder.keys} for each in group)]
         groups = [group for group in groups if group not in sharing]
         groups.append([*(each for group in sharing for each in group), holder])
@@ -59,7 +65,7 @@ def _plan_group(holders: Sequence[DataInstance]) -> SourceGroup:
     for holder in holders:
         instance = holder.instance
         source = PartSource(component=instance.component, instance=instance.name, provider_id=instance.provider_id)
-        if holder.commands and holder.is_running:
+        if holder.commands and holder.is_running and not holder.is_member:
             dumps.append(source.model_copy(update={"covers": list_covered_volumes(holder, holder.commands.paths)}))
         for key in holder.keys:
             if volumes.setdefault(key, source.model_copy(update={"volume": key})).provider_id != source.provider_id:

@@ -71,5 +71,5 @@ async def _list_usable_parts(store: Store, app: App) -> list[BackupPart]:
 
 
 def _list_dumped(holder: DataInstance, parts: list[BackupPart]) -> tuple[str, ...]:
-    has_dump = any(part.component == holder.spec.component and not part.volume for part in parts)
+    has_dump = any(part.component == holder.dump_component and not part.volume for part in parts)
     return list_covered_volumes(holder, holder.commands.paths) if has_dump and holder.commands else ()

@@ -10,7 +10,7 @@ from iarnet.models.app import App, Revision
 from iarnet.models.component import Volume
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Plan
-from iarnet.models.resource_type import BackupCommands, ResourceType
+from iarnet.models.resource_type import RESOURCE_COMPONENT, BackupCommands, ResourceType
 from iarnet.models.volume import VolumeRecord, build_image_volume_key, build_volume_key
 from iarnet.planning.bindings import insert_addresses, map_addresses
 from iarnet.planning.data_location import find_data_locations
@@ -34,6 +34,8 @@ class DataInstance:
         rotate: For a server whose files hold its password, the command that sets the one in its environment. It
             waits for a line on stdin.
         has_failed: It has crashed or did not start, so its data may be damaged.
+        is_lost: Its provider is unreachable.
+        is_replicable: It belongs to a resource whose type supports replicas, so it can take the files of any member.
     """
 
     instance: Instance
@@ -42,6 +44,18 @@ class DataInstance:
     is_server: bool = False
     rotate: tuple[str, ...] | None = None
     has_failed: bool = False
+    is_lost: bool = False
+    is_replicable: bool = False
+
+    @property
+    def is_member(self) -> bool:
+        """Whether it is a member of a replicated resource."""
+        return self.is_replicable and self.spec.component != RESOURCE_COMPONENT
+
+    @property
+    def dump_component(self) -> str:
+        """The component that its dump is stored for. All members share one, which is also that of a single server."""
+        return RESOURCE_COMPONENT if self.is_member else self.spec.component
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -90,12 +104,14 @@ async def load_data_instances(
         for op in (plan.operations if plan else ())
         if op.kind == "deploy" and op.spec
     ]
-    found = _add_missing(planned, await _load_deployed(store, app, records))
+    lost = {state.info.id for state in await store.providers.list_states() if state.status == "unreachable"}
+    found = _add_missing(planned, await _load_deployed(store, app, records, lost))
     if revision := await find_last_revision(store, stored):
         found = _add_missing(found, _derive_from_revision(stored, revision, records, owner))
     resource = await store.resources.find(app)
     resource_type = catalog.get_type_of(resource) if resource else None
     holders = [_classify(each, found, resource_type) for each in found if each.instance.volumes or each in planned]
+    holders = [replace(each, is_lost=each.instance.provider_id in lost) for each in holders]
     return sorted(holders, key=lambda each: (not each.commands, not each.is_server, each.instance.name))
 
 
@@ -124,9 +140,10 @@ def map_volume_paths(spec: InstanceSpec, image_paths: Iterable[str]) -> dict[str
     return {mount.path: mount.key for mount in list_volume_mounts(spec, (*image_paths, *spec.image_volumes.keys))}
 
 
-async def _load_deployed(store: Store, app: str, records: Sequence[VolumeRecord]) -> list[DataInstance]:
+async def _load_deployed(
+    store: Store, app: str, records: Sequence[VolumeRecord], lost: Collection[str]
+) -> list[DataInstance]:
     found, instances = [], await store.instances.list(app=app)
-    lost = {state.info.id for state in await store.providers.list_states() if state.status == "unreachable"}
     # A forced change has abandoned the data of the instances that it replaced.
     for instance in (i for i in instances if i.provider_id not in lost or not has_successor(i, instances)):
         if spec := await store.instances.get_spec(instance.name):
@@ -141,7 +158,7 @@ async def _load_deployed(store: Store, app: str, records: Sequence[VolumeRecord]
 def _derive_from_revision(
     app: App, revision: Revision, records: Sequence[VolumeRecord], owner: str
 ) -> Iterator[DataInstance]:
-    for component in revision.components:
+    for component in (each for each in revision.components if not each.is_address_only):
         scaled = component.model_copy(update={"replicas": max(1, component.replicas)})
         has_failed = bool(component.replicas) and app.status in ("failed", "degraded")
         for replica, record in find_data_locations(scaled, records, (), ()).items():
@@ -204,7 +221,8 @@ def _classify(holder: DataInstance, found: Sequence[DataInstance], resource: Res
     is_server = not resource.binding.mount if resource else spec.kind in _SERVER_KINDS
     commands = kind.backup if kind and is_single and (resource or is_server) else None
     rotate = _build_rotation(kind, spec) if kind and commands else None
-    return replace(holder, commands=commands, is_server=is_server, rotate=rotate)
+    is_replicable = bool(resource and resource.replication)
+    return replace(holder, commands=commands, is_server=is_server, rotate=rotate, is_replicable=is_replicable)
 
 
 def _build_rotation(kind: ResourceType, spec: InstanceSpec) -> tuple[str, ...] | None:

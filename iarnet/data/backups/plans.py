@@ -44,7 +44,8 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
         id=derive_record_id(run_id[::-1][:12] if request.cause == "upgrade" else run_id),
         app=app,
         project=project,
-        resource=ResourceOrigin(type=resource.type, settings=resource.settings) if resource else None,
+        resource=resource
+        and ResourceOrigin(type=resource.type, settings=resource.settings, primary=resource.last_primary),
         target=target,
         cause=request.cause,
         parent_id=request.parent_id,
@@ -67,6 +68,9 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
         raise backup_not_found_error(request.backup_id)
     backup.require_complete()
     require_components(request.components, {part.component for part in backup.parts}, f"Backup {backup.id}")
+    if backup.has_member_files and len(request.components) > 1 and not request.verify_only:
+        message = f"The members in backup {backup.id} have copies of the same data, of which a restore takes one."
+        raise InvalidInput(message, where="components", hint="Name one member, or none to get the primary's copy.")
     if request.safety_backup and request.safety_backup not in (LOCAL_TARGET, NO_TARGET):
         await store.backup_policies.get_target(backup.project, request.safety_backup)
     resource = await store.resources.find(request.app)

@@ -40,11 +40,17 @@ async def plan_start(
     app = app or await store.apps.get(request.app)
     revision, holders = await find_last_revision(store, app), await load_data_instances(store, catalog, app.name)
     is_running = bool(await store.instances.list(app=app.name))
+    is_replicable = bool(resource and catalog.get_type_of(resource).replication)
+    require_reachable_members(app.name, holders)
     for part in request.select_parts(backup).values():
-        if users := [each for each in holders if _is_user(each, part)]:
+        if users := [each for each in holders if _is_user(each, part) or _takes_any_copy(each, backup)]:
             is_running &= all(each.is_running or each.instance.is_complete(each.spec) for each in users)
-        elif revision is None or any(
-            is_volume_of(c, part.volume) if part.volume else c.name == part.component for c in revision.components
+        elif (
+            revision is None
+            or (is_replicable and backup.resource)
+            or any(
+                is_volume_of(c, part.volume) if part.volume else c.name == part.component for c in revision.components
+            )
         ):
             is_running = False
         else:
@@ -66,13 +72,14 @@ def match_parts(backup: Backup, request: RestoreRequest, holders: Sequence[DataI
     parts = request.select_parts(backup)
     placed = {part.component for part in parts.values() if any(_accepts(each, part) for each in holders)}
     for index, part in parts.items():
-        matches = [each for each in holders if _accepts(each, part)]
+        matches = _find_matches(backup, request, part, holders)
         # The backup of a stopped component also has the volumes that only its earlier images declared.
         is_unused = not matches and parse_image_volume_key(part.volume) and part.component in placed
         if len({each.instance.provider_id for each in matches}) == 1:
             spec, provider_id = matches[0].spec, matches[0].instance.provider_id
             place = {"instance": spec.name, "provider_id": provider_id, "checks_health": matches[0].is_server}
-            unit = RestoreUnit.model_validate({"component": spec.component, "parts": (), **place})
+            component = part.component if matches[0].is_replicable else spec.component
+            unit = RestoreUnit.model_validate({"component": component, "parts": (), **place})
         elif request.verify_only or is_unused:
             unit = RestoreUnit(component=part.component, parts=())
         else:
@@ -80,6 +87,27 @@ def match_parts(backup: Backup, request: RestoreRequest, holders: Sequence[DataI
         unit = units.get((unit.component, unit.instance), unit)
         units[unit.component, unit.instance] = unit.model_copy(update={"parts": (*unit.parts, index)})
     return [*units.values()]
+
+
+def require_reachable_members(app: str, holders: Sequence[DataInstance]) -> None:
+    """Raise `Conflict` if a member's volume cannot be emptied. It would bring the earlier data back."""
+    if lost := next((each.instance for each in holders if each.is_member and each.is_lost), None):
+        raise Conflict(
+            f"A restore replaces the data of all members, but {lost.component} is on {lost.provider_id}, which is "
+            "unreachable.",
+            where=app,
+            hint="Wait until it has returned or was replaced, or create another resource and restore it with --as.",
+        )
+
+
+def rename_volume(part: BackupPart, holder: DataInstance) -> BackupPart:
+    """Return a part with the key that its volume has in `holder`, which differs between members."""
+
+    def get_name(key: str) -> str:
+        return key.rpartition("/")[2].partition(".")[0]
+
+    keys = (key for key in holder.keys if holder.is_replicable and get_name(key) == get_name(part.volume))
+    return part.model_copy(update={"volume": next(keys, part.volume)}) if part.volume else part
 
 
 async def list_safety_targets(store: Store, restore: Restore) -> tuple[str, ...]:
@@ -113,6 +141,23 @@ async def require_same_data_directory(store: Store, catalog: ResourceCatalog, ba
     if resource_type.upgrade == "restore" and before != now:
         message = f"Backup {backup.id} has the files of version {before}, which version {now} cannot read."
         raise Conflict(message, where=app, hint="Restore it under a new name, with --as.")
+
+
+def _find_matches(
+    backup: Backup, request: RestoreRequest, part: BackupPart, holders: Sequence[DataInstance]
+) -> list[DataInstance]:
+    """Return the holders that can take a part. Of several members, one gets it, and the others copy it from there."""
+    servers = [each for each in holders if _takes_any_copy(each, backup) and each.keys]
+    if not servers:
+        return [each for each in holders if _accepts(each, part) and not each.is_member]
+    server = min(servers, key=lambda each: (each.is_lost, not each.commands, each.spec.component))
+    is_selected = not backup.has_member_files or part.component == request.select_member(backup)
+    fits = rename_volume(part, server).volume in server.keys if part.volume else bool(server.commands)
+    return [server] if is_selected and fits else []
+
+
+def _takes_any_copy(holder: DataInstance, backup: Backup) -> bool:
+    return holder.is_replicable and backup.resource is not None
 
 
 def _is_user(holder: DataInstance, part: BackupPart) -> bool:

@@ -7,11 +7,14 @@ from dataclasses import dataclass, replace
 from iarnet.data.backups.dumps import load_dump
 from iarnet.data.backups.inventory import DataInstance, list_users, load_data_instances, map_volume_paths
 from iarnet.data.backups.restic import ResticRepository
-from iarnet.data.backups.restore_plan import list_safety_targets
-from iarnet.data.backups.scratch import build_scratch_spec, derive_scratch_key
+from iarnet.data.backups.restore_plan import list_safety_targets, rename_volume, require_reachable_members
+from iarnet.data.backups.scratch import build_scratch_spec, build_server_spec, derive_scratch_key
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.backups.verification import judge_files
+from iarnet.data.resource_types.templates import render_single_server
 from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.replication import await_members
+from iarnet.data.resources.replication_monitor import ReplicationMonitor
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import copy_verified
 from iarnet.errors import BackupError, Conflict, IarnetError, ImageUnavailable, InstanceFailed, ProviderRefused
@@ -56,6 +59,7 @@ class Restorer:
     targets: BackupTargets
     catalog: ResourceCatalog
     firewall: FirewallController
+    replication: ReplicationMonitor
     attach_logs: Callable[[IarnetError, Provider, InstanceSpec], Awaitable[None]]
 
     async def load_holders(self, restore: Restore) -> list[DataInstance]:
@@ -90,6 +94,7 @@ class Restorer:
             message = f"The instance {unit.instance} no longer exists."
             raise Conflict(message, where=unit.instance, hint=f"Check `iarnet status {restore.app}`.")
         paths = map_volume_paths(holder.spec, await self._list_image_paths(holder) or ())
+        parts = [rename_volume(part, holder) for part in parts]
         files = [part for part in parts if part.volume]
         dump = next((part for part in parts if not part.volume), None)
         has_paths = {*holder.keys} <= {*paths.values()}
@@ -103,6 +108,10 @@ class Restorer:
             # A process that merely keeps running may never have opened its data.
             if level != "damaged" and (dump or (holder.spec.health and holder.spec.health.type != "none")):
                 level = "health"
+        if backup.has_member_files and not restore.verify_only:
+            is_primary = backup.resource and backup.resource.primary == unit.component
+            role = "which was last seen as the primary" if is_primary else "which may have lacked the latest writes"
+            notes.append(f"The data is that of {unit.component}, {role}. --component selects another member's.")
         if backup.status == "partial":
             notes.append(f"Backup {backup.id} is partial. {backup.failure.message if backup.failure else ''}".strip())
         check = RestoreCheck(component=unit.component, level=level)
@@ -110,11 +119,13 @@ class Restorer:
         return [] if restore.verify_only else await self._list_staged(restore, holder, paths, parts)
 
     async def plan_replacement(self, restore: Restore, staged: Sequence[StagedVolume]) -> ReplacementPlan:
-        """Find out what the volumes hold now, and who uses them."""
+        """Find out what the volumes hold now, and who uses them. Members that get no data are emptied."""
         app, epoch = restore.app, (await self.store.apps.get(restore.app)).epoch
         restore = await self.store.backups.update_restore(restore.id, lambda r: r.model_copy(update={"epoch": epoch}))
         incomplete, volumes = await list_incomplete(self.store, app), []
-        for volume in staged:
+        members = [each for each in await self.load_holders(restore) if each.is_member]
+        require_reachable_members(app, members)
+        for volume in (*staged, *await self._stage_empty_volumes(restore, members, staged)):
             await self.helpers.end_transfers(app, volume.provider_id, {volume.key})
             exists = volume.key in await self.helpers.list_volume_keys(app, volume.provider_id)
             state = "missing" if not exists else "incomplete" if volume.location in incomplete else "present"
@@ -122,9 +133,15 @@ class Restorer:
         present = [volume for volume in volumes if volume.earlier_data == "present"]
         await self._record_volumes(restore, present)  # the store of a new node does not know them
         holders = await load_data_instances(self.store, self.catalog, app)
+        paused = list_users(holders, {(volume.provider_id, volume.key) for volume in volumes})
+        if members:
+            # The primary stops last, so that no other member takes writes that its volume lacks.
+            primary = (await self.replication.check(app)).last_primary
+            paused = tuple(sorted(paused, key=lambda each: each.component != primary))
         return ReplacementPlan(
             replacement=ReplacementInput(restore_id=restore.id, volumes=tuple(volumes)),
-            paused=list_users(holders, {(volume.provider_id, volume.key) for volume in volumes}),
+            paused=paused,
+            has_members=bool(members),
             safety_targets=await list_safety_targets(self.store, restore) if present else (),
         )
 
@@ -147,6 +164,19 @@ class Restorer:
                 raise BackupError(message, where=volume.provider_id, hint="Restore the backup again.")
             fault_injection.crash_if_fault_armed("backup.replaced")
         await self._end_overwrite(restore, locations)
+
+    async def await_members(self, restore: Restore) -> None:
+        """Wait until all members have the restored data, and accept writes. Raises `InstanceFailed`."""
+        template = self.catalog.get_type_of(await self.store.resources.get(restore.app)).replication
+        assert template, "it has members"
+        instances = await self.store.instances.list(app=restore.app)
+        mounted = {(each.provider_id, key) for each in instances for key in each.volumes}
+        # On other volumes, they would form a healthy cluster without the data.
+        if not any((each.provider_id, each.key) in mounted for each in restore.replaced_volumes):
+            message = f"No member of {restore.app} mounts the restored data."
+            raise BackupError(message, where=restore.app, hint="Restore the backup again.")
+        await await_members(self.store, self.providers, restore.app, template)
+        await self.replication.check(restore.app)
 
     async def check_safety_backup(self, restore: Restore) -> None:
         """Read the backup of the data that is about to be replaced. Raises `BackupCorrupt`."""
@@ -212,7 +242,8 @@ class Restorer:
     async def _add_volumes(self, restore: Restore, holder: DataInstance, parts: Sequence[BackupPart]) -> DataInstance:
         """Give a holder that is not deployed the volumes of its spec and its image, whether or not they exist."""
         spec, provider = holder.spec, self.providers.get(holder.instance.provider_id)
-        if not any(part.component == spec.component or spec.can_mount(part.volume) for part in parts):
+        is_named = any(part.component == spec.component or spec.can_mount(part.volume) for part in parts)
+        if not (is_named or holder.is_replicable):
             return holder
         if holder.is_server:
             try:
@@ -226,6 +257,27 @@ class Restorer:
         if image_paths is None:
             keys += [*holder.instance.volumes, *(part.volume for part in parts if spec.can_mount(part.volume))]
         return holder.with_volumes(keys)
+
+    async def _stage_empty_volumes(
+        self, restore: Restore, members: Sequence[DataInstance], staged: Sequence[StagedVolume]
+    ) -> list[StagedVolume]:
+        """Return an empty scratch volume for each existing volume of the members that get no data."""
+        found, filled = [], {volume.key for volume in staged}
+        for member in (each for each in members if filled.isdisjoint(each.keys)):
+            provider_id, paths = member.instance.provider_id, map_volume_paths(member.spec, ())
+            existing = await self.helpers.list_volume_keys(restore.app, provider_id)
+            await self._prepare_scratch(restore, member)
+            for key in (key for key in member.keys if key in existing):
+                scratch = derive_scratch_key(restore.scratch_component, key)
+                async with self.helpers.open(_build_helper(restore, provider_id, [scratch])) as mounted:
+                    checksum = await mounted.select(scratch).compute_checksum()
+                path = next((path for path in paths if paths[path] == key), "")
+                found.append(
+                    StagedVolume(
+                        provider_id=provider_id, key=key, scratch_key=scratch, sha256=checksum.sha256, path=path
+                    )
+                )
+        return found
 
     async def _list_image_paths(self, holder: DataInstance) -> list[str] | None:
         images = get_image_store(self.providers.get(holder.instance.provider_id))
@@ -285,6 +337,10 @@ class Restorer:
         helper = _build_helper(restore, provider.info.id, keys).model_copy(update={"purpose": "scratch"})
         epoch, filled = (await self.store.apps.get(restore.app)).epoch, [part.volume for part in parts]
         spec = build_scratch_spec(holder.spec, paths, filled, name=helper.name, component=component, epoch=epoch)
+        if holder.is_member:
+            resource = await self.store.resources.get(restore.app)
+            server = render_single_server(self.catalog.get_type_of(resource), resource.name, resource.settings)
+            spec = build_server_spec(spec, server)
         dump, is_loaded = next((part for part in parts if not part.volume), None), False
         if with_settings:
             flag = EnvVar(name="IARNET_RESTORE_SETTINGS" if dump else "IARNET_RESTORE_FILES", value="1")

@@ -3,6 +3,7 @@
 import hashlib
 from collections.abc import Collection, Mapping
 
+from iarnet.data.resource_types.templates import SingleServer
 from iarnet.models.component import Volume
 from iarnet.models.devices import DeviceNeeds
 from iarnet.models.instance import InstanceSpec, PortBinding
@@ -11,11 +12,19 @@ from iarnet.providers.container_inputs import normalize_path
 
 # The longest that a peer allows. A server that is killed may not have saved what it has loaded.
 _STOP_GRACE_PERIOD_S = 120.0
+_MEMBER_VARIABLES = ("IARNET_MEMBER", "IARNET_MEMBERS", "IARNET_SYNCHRONOUS", "IARNET_CLUSTER_PASSWORD")
 
 
 def derive_scratch_key(scratch_component: str, key: str) -> str:
     """Return the key of the scratch volume that stands for a volume."""
     return f"{scratch_component}/{hashlib.sha256(key.encode()).hexdigest()[:12]}"
+
+
+def build_server_spec(member: InstanceSpec, server: SingleServer) -> InstanceSpec:
+    """Return the spec of a member that runs as a single server, and so takes no part in its cluster."""
+    env = tuple(each for each in member.env if each.name not in _MEMBER_VARIABLES)
+    ports = tuple(each for each in member.ports if each.port == server.port)
+    return member.model_copy(update={"command": server.command, "health": server.health, "env": env, "ports": ports})
 
 
 def build_scratch_spec(

@@ -10,6 +10,7 @@ from iarnet.data.backups.omissions import describe_omissions
 from iarnet.data.backups.restic import ResticRepository
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.replication import ask_members, select_member
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.errors import BackupError, Conflict, IarnetError, ProviderUnavailable
 from iarnet.models.backup import Backup, BackupPart, PartSource
@@ -57,18 +58,21 @@ class BackupWriter:
         """Store a dump and add it to the backup. Return False if it failed, so that its volumes must be copied.
 
         Raises:
-            IarnetError: The target or the provider failed, or the dump for an upgrade, which has no use for files.
+            IarnetError: The target or the provider failed, or a dump for which files are no substitute: that of
+                an upgrade, or of a replicated resource.
         """
         if source.component in backup.fallbacks or _has_part(backup, source):
             return _has_part(backup, source)
         holder = await find_data_instance(self._store, self._catalog, backup.app, source.instance)
+        if holder.is_member:
+            holder = await self._select_member(backup)
         repository = await self.open_target(backup)
         errors: list[IarnetError] = []
         try:
             async with aclosing(self._dump(holder, errors)) as data:
                 part = await write_part(repository, backup, source, holder, data)
         except IarnetError as error:
-            if not errors or isinstance(error, ProviderUnavailable) or backup.cause == "upgrade":
+            if not errors or isinstance(error, ProviderUnavailable) or backup.cause == "upgrade" or holder.is_member:
                 raise
             reason = self._secrets.get_redactor(backup.project)(" ".join(error.log[-2:]) or error.message)
             await self._store.backups.update(backup.id, lambda stored: _add_fallback(stored, source, reason))
@@ -100,6 +104,17 @@ class BackupWriter:
             holders = await load_data_instances(self._store, self._catalog, backup.app)
             notes = await describe_omissions(self._store, self._providers, backup.app, holders)
             await self._store.backups.update(backup.id, lambda stored: reduce(Backup.with_note, notes, stored))
+
+    async def _select_member(self, backup: Backup) -> DataInstance:
+        """Return the primary. Without one, a backup is needed most, so return the best other member and say so."""
+        app, template = backup.app, self._catalog.get_type_of(await self._store.resources.get(backup.app)).replication
+        assert template, "it has members"
+        members, status = await ask_members(self._store, self._providers, app, template)
+        member = select_member(app, members, status)
+        if not (status.has_quorum and status.primary and status.primary.name == member.component):
+            note = f"No primary was reachable, so the dump is from {member.component}. It may lack the latest writes."
+            await self._store.backups.update(backup.id, lambda stored: stored.with_note(note))
+        return await find_data_instance(self._store, self._catalog, app, member.name)
 
     async def _dump(self, holder: DataInstance, errors: list[IarnetError]) -> AsyncGenerator[bytes, None]:
         """Stream a dump. Its error is also appended to `errors`, which tells it from one of the target."""

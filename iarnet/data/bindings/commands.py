@@ -5,9 +5,10 @@ from contextlib import aclosing, closing, suppress
 from typing import NamedTuple
 
 from iarnet.data.backups.dumps import load_dump, stream_dump
+from iarnet.data.resources.replication import list_member_names, require_primary
 from iarnet.errors import Conflict, InstanceFailed
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.resource_type import BackupCommands
+from iarnet.models.resource_type import RESOURCE_COMPONENT, BackupCommands, ResourceType
 from iarnet.providers.base import Exec, Providers
 from iarnet.providers.capabilities import require_exec
 from iarnet.providers.exec_result import collect_exec_result
@@ -31,6 +32,16 @@ async def require_server(store: Store, providers: Providers, app: str, component
         message = f"{component} of {app} does not have exactly one running instance."
         raise Conflict(message, where=app, hint=f"Check it with `iarnet status {app}`, and try again.")
     return Server(require_exec(providers.get(found[0].provider_id)), spec)
+
+
+async def require_resource_server(store: Store, providers: Providers, kind: ResourceType, name: str) -> Server:
+    """Return the server of a resource, or its primary if it is replicated. Raises `Conflict` if there is none."""
+    if not (kind.replication and await list_member_names(store, name)):
+        return await require_server(store, providers, name, RESOURCE_COMPONENT)
+    primary = await require_primary(store, providers, name, kind.replication)
+    spec = await store.instances.get_spec(primary.name)
+    assert spec, "the caller holds the resource's lock"
+    return Server(require_exec(providers.get(primary.provider_id)), spec)
 
 
 async def copy_data(commands: BackupCommands, source: Server, target: Server) -> None:

@@ -1,5 +1,6 @@
 """The variables, the port and the volume that a resource offers to a bound component."""
 
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 from hashlib import sha256
@@ -8,6 +9,7 @@ from urllib.parse import unquote, urlsplit
 
 from iarnet.data.resource_types.templates import render_binding_env, render_mount_path
 from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.members import is_replicated
 from iarnet.errors import InvalidInput
 from iarnet.models.component import EnvVar, SharedMount
 from iarnet.models.listen_address import join_host_port
@@ -36,9 +38,12 @@ _EXTERNAL_VARIABLES = {
 
 
 def describe_connection(
-    catalog: ResourceCatalog, resource: ManagedResource, options: BindingOptions
+    catalog: ResourceCatalog, resource: ManagedResource, options: BindingOptions, like: Iterable[ResourceBinding] = ()
 ) -> dict[str, object]:
     """Return the fields of a `ResourceBinding` that follow from its resource.
+
+    If one of the bindings in `like` has the variables for reads, the result has them too, because the application may
+    depend on them. Without replicas, they lead to the only server.
 
     Raises:
         InvalidInput: The resource cannot be bound, or an option does not apply to it.
@@ -47,7 +52,7 @@ def describe_connection(
         message = f"{resource.name} is a model server, whose key no application gets."
         raise InvalidInput(message, where="resource", hint="Bind one of its models instead. See `iarnet models ls`.")
     if resource.kind == "template":
-        fields = _describe_template(catalog, resource, options)
+        fields = _describe_template(catalog, resource, options, like)
     else:
         fields = _describe_url(resource) if resource.url else {}
     if not any(fields.get(name) for name in ("env", "port", "mount")):
@@ -73,7 +78,7 @@ def name_password_secret(resource: str) -> str:
 
 
 def _describe_template(
-    catalog: ResourceCatalog, resource: ManagedResource, options: BindingOptions
+    catalog: ResourceCatalog, resource: ManagedResource, options: BindingOptions, like: Iterable[ResourceBinding]
 ) -> dict[str, object]:
     name, settings, resource_type = resource.name, resource.settings, catalog.get_type_of(resource)
     template, secret = resource_type.binding, name_password_secret(name)
@@ -81,11 +86,18 @@ def _describe_template(
     path = options.path or render_mount_path(resource_type, name, settings)
     if path and (path := normalize_path(path)) == "/":
         raise InvalidInput(f"{name} cannot be mounted at /.", where="path", hint="Name a directory.")
-    values = render_binding_env(resource_type, name, settings, host=host, port=port, path=path)
+    replication, reads = resource_type.replication, None
+    read_port = replication.read_port if replication and is_replicated(resource_type, settings) else None
+    if read_port:
+        reads = format_address_placeholder(name, "read_port")
+    elif replication and any(variable.name in replication.read_env for each in like for variable in each.env):
+        reads = port
+    values = render_binding_env(resource_type, name, settings, host=host, port=port, read_port=reads, path=path)
     fields: dict[str, object] = {
         "env": tuple(EnvVar(name=k, value=v, secret=secret if _SECRET in v else None) for k, v in values.items()),
         "password_secret": secret if resource_type.has_password else None,
         "port": template.port,
+        "read_port": read_port,
     }
     if template.mount and path:
         key = f"{RESOURCE_COMPONENT}/{template.mount.volume}"

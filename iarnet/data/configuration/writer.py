@@ -126,9 +126,9 @@ class ConfigurationWriter:
                 binding = build_model_binding(entry, app, actor=self.actor, now=self.now)
                 await store.resource_bindings.add(binding, replace=True)
             case BindingOptions():
-                await store.resource_bindings.add(
-                    self.build_binding(entry, await store.resources.get(name)), replace=True
-                )
+                stored = await store.resource_bindings.list_bindings(app, name)
+                binding = self.build_binding(entry, await store.resources.get(name), stored)
+                await store.resource_bindings.add(binding, replace=True)
             case DomainSpec():
                 await store.domains.put(Domain(**dict(entry), app=app))
             case RouteSpec():
@@ -191,13 +191,15 @@ class ConfigurationWriter:
             placement=spec.placement,
         )
 
-    def build_binding(self, options: BindingOptions, resource: ManagedResource) -> ResourceBinding:
-        """Return a binding to store. Raises `NotFound` for a resource of another project."""
+    def build_binding(
+        self, options: BindingOptions, resource: ManagedResource, stored: Sequence[ResourceBinding] = ()
+    ) -> ResourceBinding:
+        """Return a binding to put in place of `stored`. Raises `NotFound` for a resource of another project."""
         if resource.project != self.project:
             raise resource_not_found_error(resource.name)
         origin = {"app": self.app, "created_at": self.now, "created_by": self.actor}
         return ResourceBinding.model_validate(
-            dict(options) | describe_connection(self.catalog, resource, options) | origin
+            dict(options) | describe_connection(self.catalog, resource, options, stored) | origin
         )
 
     def build_rule(self, spec: FirewallRuleSpec) -> FirewallRule:

@@ -3,13 +3,14 @@
 import shlex
 from collections.abc import Mapping
 from importlib.resources import files
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
 from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.declarations.quantities import command_to_argv
 from iarnet.errors import InvalidInput
+from iarnet.models.component import HealthCheck
 from iarnet.models.members import (
     BUILD_CONTEXT,
     LAYOUT_FILE,
@@ -29,6 +30,14 @@ from iarnet.models.resource_type import (
 DECLARATION_FILE = "iarnet.yaml"
 
 _IDLE_COMMAND = ("sh", "-c", "trap exit TERM; while :; do sleep 3600 & wait; done")
+
+
+class SingleServer(NamedTuple):
+    """How a resource's server runs without replicas. `port` is the one that clients use."""
+
+    command: tuple[str, ...] | None
+    health: HealthCheck
+    port: int | None
 
 
 def resolve_settings(
@@ -134,6 +143,18 @@ def render_member_files(resource_type: ResourceType, name: str, settings: Mappin
     return dict(sorted(context.items()))
 
 
+def render_single_server(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> SingleServer:
+    """Return the command and the health check of a type's component. Without a check command, its port is checked."""
+    component = _substitute(resource_type.component or {}, _format_values(resource_type, name, settings))
+    port, health = resource_type.binding.port, component.get("health")
+    check = health.get("command") if isinstance(health, dict) else None
+    return SingleServer(
+        tuple(map(format_setting, component.get("command") or ())) or None,
+        HealthCheck(type="command", command=tuple(check)) if isinstance(check, list) else HealthCheck(port=port),
+        port,
+    )
+
+
 def render_binding_env(
     resource_type: ResourceType,
     name: str,
@@ -141,6 +162,7 @@ def render_binding_env(
     *,
     host: str = "",
     port: int | str | None = None,
+    read_port: int | str | None = None,
     path: str | None = None,
     password: str = "{secret}",
 ) -> dict[str, str]:
@@ -152,6 +174,7 @@ def render_binding_env(
         settings: The resource's settings.
         host: The host name at which the component reaches the resource.
         port: The port there, if it is not the type's.
+        read_port: The port for reads there. Without it, the variables of `replication.read_env` are left out.
         path: Where the component mounts the resource's volume, if not at the type's default.
         password: Inserted as it is. The default is the placeholder of `EnvVar`.
     """
@@ -162,7 +185,8 @@ def render_binding_env(
         "path": path or render_mount_path(resource_type, name, settings) or "",
         "password": password,
     }
-    return {variable: _substitute(template, values) for variable, template in binding.env.items()}
+    reads = resource_type.replication.read_env if resource_type.replication and read_port else {}
+    return {**_substitute(binding.env, values), **_substitute(reads, values | {"port": str(read_port)})}
 
 
 def render_mount_path(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> str | None:

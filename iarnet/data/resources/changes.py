@@ -50,7 +50,12 @@ async def plan_deployment(
         await require_machines(store, resource_type, new, await store.revisions.get(name, revision), force=force)
     change = build_deploy_request(resource_type, new, is_first=not revision).model_copy(update={"force": force})
     upgrade = resource_type.upgrade if is_upgrade else None
-    return ResourceDeployment(resource=new, change=change, upgrade=upgrade, previous_settings=old.settings)
+    plan = ResourceDeployment(resource=new, change=change, upgrade=upgrade, previous_settings=old.settings)
+    if not (bound and any(is_replicated(resource_type, each.settings) for each in (old, new))):
+        return plan
+    # A forced change recovers a database that is down, on which its applications might not start.
+    is_later = force or is_replicated(resource_type, new.settings)
+    return plan.model_copy(update={"read_address": "after" if is_later else "before"})
 
 
 async def require_no_clients(store: Store, name: str) -> None:

@@ -2,10 +2,11 @@
 
 import asyncio
 from collections.abc import Sequence
+from math import inf
 
 from pydantic import ValidationError
 
-from iarnet.errors import Conflict, IarnetError
+from iarnet.errors import Conflict, IarnetError, InstanceFailed
 from iarnet.models.component import QuorumMember
 from iarnet.models.instance import Instance
 from iarnet.models.replication import MemberStatus, ReplicationStatus
@@ -18,6 +19,12 @@ from iarnet.store.base import Store
 _STATUS_TIMEOUT_S = 20.0
 # One answer is usually enough, and each costs a process in the member.
 _HEAD_START_S = 4.0
+
+
+async def list_member_names(store: Store, app: str) -> list[str]:
+    """Return the members in an application's current revision. Only a replicated resource has any."""
+    revision = await store.revisions.get(app, (await store.apps.get(app)).revision)
+    return [each.name for each in revision.members] if revision else []
 
 
 async def list_member_instances(store: Store, app: str) -> list[Instance]:
@@ -73,20 +80,60 @@ async def read_replication_status(
     return max(answers, key=lambda s: (s.has_quorum, sum(m.state == "running" for m in s.members)), default=silent)
 
 
+async def ask_members(
+    store: Store, providers: Providers, app: str, template: ReplicationTemplate
+) -> tuple[list[Instance], ReplicationStatus]:
+    """Return the reachable members of a resource, and the status that they report now."""
+    members, resource = await list_member_instances(store, app), await store.resources.find(app)
+    first = resource.last_primary if resource else ""
+    return members, await read_replication_status(providers, members, template, first=first)
+
+
+def select_member(app: str, members: Sequence[Instance], status: ReplicationStatus) -> Instance:
+    """Return the one of `members` with the most current data whose server accepts connections.
+
+    Raises:
+        Conflict: There is none.
+    """
+    instances = {each.component: each for each in reversed(members)}
+    readable = [each for each in status.members if each.state == "running" and each.name in instances]
+    if not readable:
+        hint = f"Check its members with `iarnet status {app}`, and try again."
+        raise Conflict(f"No member of {app} accepts connections. {status.reason}".strip(), where=app, hint=hint)
+
+    def rank(member: MemberStatus) -> tuple[bool, bool, int, float]:
+        lag = inf if member.lag_bytes is None else member.lag_bytes
+        return member.role != "primary", not member.is_synchronous, -(member.timeline or 0), lag
+
+    return instances[min(readable, key=rank).name]
+
+
 async def require_primary(store: Store, providers: Providers, app: str, template: ReplicationTemplate) -> Instance:
     """Return the instance of a replicated resource's primary, according to its members.
 
     Raises:
         Conflict: No primary accepts writes, or this node cannot reach it.
     """
-    members = await list_member_instances(store, app)
-    status = await read_replication_status(providers, members, template)
+    members, status = await ask_members(store, providers, app, template)
     name = status.primary.name if status.primary and status.accepts_writes else None
     if found := next((each for each in members if each.component == name), None):
         return found
     reason = f"The provider of {name} is unreachable." if name else status.reason
     hint = f"Check its members with `iarnet status {app}`, and try again."
     raise Conflict(f"{app} has no primary that can be written to. {reason}".strip(), where=app, hint=hint)
+
+
+async def await_members(store: Store, providers: Providers, app: str, template: ReplicationTemplate) -> None:
+    """Wait until a resource accepts writes and all its members are current. Raises `InstanceFailed`."""
+    reason = "No member runs."
+    if members := await list_member_instances(store, app):
+        runner = require_exec(providers.get(members[0].provider_id))
+        result = await collect_exec_result(await runner.execute(members[0].name, template.wait))
+        if result.exit_code == 0:
+            return
+        reason = result.output.strip().rpartition("\n")[2]
+    message = f"The members of {app} have not formed a cluster. {reason}"
+    raise InstanceFailed(message, where=app, hint=f"See `iarnet logs {app}`.")
 
 
 async def _ask(

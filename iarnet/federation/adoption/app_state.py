@@ -48,6 +48,9 @@ from iarnet.traffic.published_ports import load_entry_providers
 
 _Located = TypeVar("_Located", Instance, VolumeRecord, RecordedPort, Service, Endpoint, Participant)
 
+# The results of checks change often, and the adopting node makes its own.
+_UNCHECKED = {"health": None, "replication": None}
+
 
 async def read_app_state(
     store: Store,
@@ -116,7 +119,7 @@ async def read_app_state(
         entry_providers=await load_entry_providers(store, app.name, services),
         default_domains=tuple(each for each in await store.domains.list(app.name) if each.is_default),
         secrets=await _read_secrets(secrets, app.name, {*list_secret_names(app, revision), *passwords}),
-        resource=resource and resource.model_copy(update={"health": None, "preview": None, "configured_by": ""}),
+        resource=resource and resource.model_copy(update={**_UNCHECKED, "preview": None, "configured_by": ""}),
         bound_resources=tuple(bound),
         bound_apps=tuple(each.app for each in await store.resource_bindings.list_bindings(resource=app.name)),
         backup_target=target and target.model_copy(update={"node_schedule": None}),
@@ -253,7 +256,7 @@ def _record_provider(state: ProviderState, member: Member, names: Mapping[str, s
 
 async def _record_resource(store: Store, name: str, member: Member) -> RecordedResource:
     adoption = next((each.claim for each in await store.controls.list(name) if each.is_adopted_here), None)
-    resource = (await store.resources.get(name)).model_copy(update={"health": None})
+    resource = (await store.resources.get(name)).model_copy(update=_UNCHECKED)
     return RecordedResource(resource=resource, origin_id=adoption.origin_id if adoption else member.id)
 
 

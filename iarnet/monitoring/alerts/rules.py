@@ -67,6 +67,12 @@ BUILTIN_RULES = (
         "See `iarnet logs`.",
     ),
     _build_rule(
+        "database-lagging", "warning", _above("replication_lag_bytes", 64 * 2**20, for_s=300), "See `iarnet status`."
+    ),
+    _build_rule("database-member-missing", "warning", _above("missing_members", 0, for_s=60), "See `iarnet status`."),
+    # A failover takes less time than this.
+    _build_rule("database-not-writable", "critical", _above("writes_refused", 0, for_s=30), "See `iarnet status`."),
+    _build_rule(
         "deployment-failed",
         "warning",
         _after("change.failed", "change.rolled-back", "push.failed", until=("change.succeeded",)),

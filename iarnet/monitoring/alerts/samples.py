@@ -9,8 +9,10 @@ from iarnet.models.alert_rule import USAGE_METRICS, AnomalyCondition
 from iarnet.models.app import App, AppEvent
 from iarnet.models.host import HostInfo, HostUsage
 from iarnet.models.instance import InstanceRecord
+from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_size
+from iarnet.models.resource_type import RESOURCE_COMPONENT
 from iarnet.models.usage import Usage, sum_component_storage, sum_usage
 from iarnet.models.workload import is_task_app
 from iarnet.monitoring.alerts.anomalies import DAY_S, HOUR_S, RECENT_STEP_S, Baseline, build_series, compute_baselines
@@ -70,9 +72,12 @@ class Observer:
         records = [each for each in records if each.instance.app in apps and each.should_run]
         suspended = {(each.instance, each.provider_id) for each in endpoints if each.state == "suspended"}
         providers = await store.providers.list_states()
+        restores = await store.backups.list_restores(is_open=True) if busy else []
+        restoring = {each.app for each in restores if each.status == "running" and not each.verify_only}
         samples = [
             *_sample_replicas(apps, records, events, busy=busy, suspended=suspended, providers=providers),
             *await self._add_baselines(rules, await self._sample_usage(apps, records, now), now),
+            *_sample_members(apps, await store.resources.list_resources(), restoring, now),
             *await self._sample_certificates(apps, now),
             *map(_sample_receiver, receivers),
             *(_sample_provider(each) for each in providers if not each.is_advertised),
@@ -226,6 +231,27 @@ def _sample_replicas(
         summary = "; ".join((f"{len(down)} of {len(slots)} replicas down", *[*messages.values()][:1]))
         value = None if app.name in busy and not down else len(down)
         yield Sample("down_replicas", _build_target(app, key[1]), value, summary)
+
+
+def _sample_members(
+    apps: Mapping[str, App], resources: Sequence[ManagedResource], restoring: set[str], now: datetime
+) -> Iterator[Sample]:
+    """Yield the state of replicated resources. A stale report says nothing, and a change stops members on purpose."""
+    for resource in resources:
+        if not (resource.replication and (app := apps.get(resource.name))):
+            continue
+        report, target = resource.replication.mark_if_stale(now), _build_target(app, RESOURCE_COMPONENT)
+        missing = ", ".join(f"{each.name} is {each.state}" for each in report.missing)
+        samples = [
+            Sample("writes_refused", target, int(not report.accepts_writes), f"writes are refused: {report.reason}"),
+            Sample(
+                "missing_members", target, None if app.status in CHANGING_STATUSES else len(report.missing), missing
+            ),
+            *(Sample("replication_lag_bytes", _build_target(app, m.name), m.lag_bytes) for m in report.members),
+        ]
+        yield from (
+            each._replace(value=None) if report.is_stale or app.name in restoring else each for each in samples
+        )
 
 
 def _sample_storage(

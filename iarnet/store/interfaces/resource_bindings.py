@@ -2,13 +2,14 @@
 
 from typing import Protocol
 
+from iarnet.models.component import EnvVar
 from iarnet.models.resource_binding import BindingPhase, ResourceBinding
 
 
 class ResourceBindingRepository(Protocol):
     """The bindings of resources to applications. A binding is deleted with its application.
 
-    A binding with a port has an `allow-app` rule, which is added and deleted in the same transaction.
+    Each port of a binding has an `allow-app` rule, which is added and deleted in the same transaction.
     """
 
     async def add(self, binding: ResourceBinding, *, replace: bool = False) -> ResourceBinding:
@@ -27,6 +28,17 @@ class ResourceBindingRepository(Protocol):
 
     async def set_phase(self, app: str, resource: str, phase: BindingPhase) -> None:
         """Change the phase of a binding. Raises `NotFound`."""
+        ...
+
+    async def set_read_address(self, app: str, resource: str, env: tuple[EnvVar, ...], port: int | None) -> None:
+        """Change the variables and the `read_port` of a binding, if it exists.
+
+        The rule of a former `read_port` stays, because running instances still use it.
+        """
+        ...
+
+    async def delete_unused_rules(self, resource: str) -> None:
+        """Delete the rules that a resource's bindings no longer have."""
         ...
 
     async def delete(self, app: str, resource: str) -> None:

@@ -166,7 +166,10 @@ def _describe_resource(
     identity = {"name": f"{resource.name}.{RESOURCE_SUFFIX}", "kind": "resource", "type": resource.type}
     if app and (servers := _list_servers(app)):
         item = _describe_component(app, max(servers, key=lambda each: each.is_address_only), around)
-        return item._replace(entry=item.entry.model_copy(update=identity | {"dependencies": ()}))
+        entry = item.entry.model_copy(update=identity | {"dependencies": ()})
+        if (report := resource.replication) and report.describe_problem():
+            entry = entry.model_copy(update={"status": "degraded" if report.accepts_writes else "unhealthy"})
+        return item._replace(entry=entry)
     url = urlsplit(resource.url)
     if not url.hostname:
         return None

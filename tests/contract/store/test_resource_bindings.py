@@ -52,6 +52,27 @@ async def test_a_binding_owns_its_rule_and_keeps_its_resource(prepared: SqlStore
         await bindings.add(build_binding())
 
 
+async def test_the_path_for_reads_stays_open_until_nothing_uses_it(prepared: SqlStore) -> None:
+    async def list_paths() -> list[tuple[str | None, int | None]]:
+        return [(rule.source_app, rule.port) for rule in await prepared.firewall.list_rules("main")]
+
+    bindings = prepared.resource_bindings
+    single = await bindings.add(build_binding(port=5432))
+    await bindings.add(build_binding("billing", port=5432, read_port=5433))
+    await bindings.set_read_address("shop", "main", (), 5433)
+    [replicated] = await bindings.list_bindings("shop")
+    assert replicated.access_port == single.access_port
+    assert replicated.read_access_port not in (None, single.access_port)
+
+    await bindings.set_read_address("shop", "main", (), None)
+    assert await bindings.list_bindings("shop") == [single]
+    assert ("shop", 5433) in await list_paths()
+    await bindings.delete("billing", "main")
+    assert await list_paths() == [("shop", 5432), ("shop", 5433)]
+    await bindings.delete_unused_rules("main")
+    assert await list_paths() == [("shop", 5432)]
+
+
 async def test_deleting_the_application_deletes_its_bindings(prepared: SqlStore) -> None:
     await prepared.resource_bindings.add(build_binding(port=5432))
     kept = await prepared.resource_bindings.add(build_binding("billing", port=5432))

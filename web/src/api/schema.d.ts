@@ -7429,6 +7429,8 @@ export interface components {
          *     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
          *     `problems` are faults that were observed while it runs; `warnings` come from the analysis of its repository.
          *     `single_points_of_failure` is empty in lists, and for an application without `high_availability`.
+         *     `replication` has the members of a replicated resource, and is null in lists. While that refuses writes or lacks a
+         *     member, `status` is `degraded`.
          *     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
          *     `controller` names the node that controls the application, and is empty if that is the answering node. While it
          *     does not answer, `status` is `unknown`, and `problems` has the reason.
@@ -7514,6 +7516,7 @@ export interface components {
              */
             warnings: components["schemas"]["AnalysisWarning"][];
             traffic: components["schemas"]["AppTraffic"] | null;
+            replication: components["schemas"]["ReplicationReport"] | null;
             /**
              * Is Node Overloaded
              * @default false
@@ -15444,9 +15447,11 @@ export interface components {
          *         id: Its name. One of the kind `template` runs as the component `server` of the application with this name.
          *         type: For the kind `external`, what the scheme of `url` stands for.
          *         config: The value of every setting of its type.
+         *         status: A replicated database is `degraded` while it lacks a member, and `unhealthy` while it refuses writes.
          *         message: Why it is not ready.
          *         url: The address of an external resource or a plugin's, without the password.
-         *         provider_id: Where it runs, or holds capacity.
+         *         provider_id: Where it or its primary runs, or where it holds capacity.
+         *         replication: The members of a replicated database that is running.
          *         allocation_id: For the kind `capacity`, the allocation that tasks and claims name to run in it.
          *         bound_apps: The applications that it is bound to.
          *         is_configured: Whether a node's configuration file declares it.
@@ -15488,7 +15493,7 @@ export interface components {
              * Status
              * @enum {string}
              */
-            status: "pending" | "deploying" | "restoring" | "ready" | "unhealthy" | "failed" | "stopped" | "deleting";
+            status: "pending" | "deploying" | "restoring" | "ready" | "degraded" | "unhealthy" | "failed" | "stopped" | "deleting";
             /** Message */
             message: string;
             /** Url */
@@ -15504,6 +15509,7 @@ export interface components {
             /** Model */
             model: string;
             preparation: components["schemas"]["ModelPreparation"] | null;
+            replication: components["schemas"]["ReplicationReport"] | null;
             /** Created By */
             created_by: string;
             /**
@@ -15512,6 +15518,48 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             created_at: string;
+        };
+        /**
+         * MemberReport
+         * @description A member, and the provider that runs it. `provider_id` is empty while it has no instance.
+         */
+        MemberReport: {
+            /**
+             * Name
+             * @example web
+             */
+            name: string;
+            /**
+             * Role
+             * @default unknown
+             * @enum {string}
+             */
+            role: "primary" | "replica" | "unknown";
+            /**
+             * State
+             * @default unreachable
+             * @enum {string}
+             */
+            state: "running" | "starting" | "cloning" | "joining" | "unreachable";
+            /** Lag Bytes */
+            lag_bytes: number | null;
+            /** Timeline */
+            timeline: number | null;
+            /**
+             * Is Synchronous
+             * @default false
+             */
+            is_synchronous: boolean;
+            /**
+             * Is Current
+             * @default false
+             */
+            is_current: boolean;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
         };
         /**
          * MembershipProblem
@@ -17812,26 +17860,6 @@ export interface components {
             fallback_path: string | null;
         };
         /**
-         * PortBackends
-         * @description The instances of other components that serve a TCP port, selected by their role.
-         *
-         *     Each gateway requests `check_path` from `check_port` of every instance of `components`. It opens connections to
-         *     `port` of those that respond with 200, and closes its connections to one that no longer does. While none does,
-         *     it uses those that pass `fallback_path`. A failed role check says nothing about an instance's health.
-         */
-        PortBackends: {
-            /** Components */
-            components: string[];
-            /** Port */
-            port: number;
-            /** Check Port */
-            check_port: number;
-            /** Check Path */
-            check_path: string;
-            /** Fallback Path */
-            fallback_path?: string | null;
-        };
-        /**
          * PortBinding
          * @description A container port. `host_port` is set if it is published, and `host_ip` if only on one address.
          */
@@ -19948,6 +19976,38 @@ export interface components {
             difference: string;
         };
         /**
+         * ReplicationReport
+         * @description The latest status that the node has read from the members of a replicated resource.
+         *
+         *     Attributes:
+         *         reason: Why writes are refused. It is empty if they are accepted.
+         *         is_stale: The last check was more than a minute ago, so the other fields may be outdated.
+         */
+        ReplicationReport: {
+            /** Members */
+            members: components["schemas"]["MemberReport"][];
+            /** Has Quorum */
+            has_quorum: boolean;
+            /** Accepts Writes */
+            accepts_writes: boolean;
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+            /**
+             * Checked At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            checked_at: string;
+            /**
+             * Is Stale
+             * @default false
+             */
+            is_stale: boolean;
+        };
+        /**
          * ResolvedInput
          * @description The file set that is staged at the path `name`.
          */
@@ -19999,7 +20059,7 @@ export interface components {
              * Status
              * @enum {string}
              */
-            status: "pending" | "deploying" | "restoring" | "ready" | "unhealthy" | "failed" | "stopped" | "deleting";
+            status: "pending" | "deploying" | "restoring" | "ready" | "degraded" | "unhealthy" | "failed" | "stopped" | "deleting";
             /** Message */
             message: string;
             /** Url */
@@ -20015,6 +20075,7 @@ export interface components {
             /** Model */
             model: string;
             preparation: components["schemas"]["ModelPreparation"] | null;
+            replication: components["schemas"]["ReplicationReport"] | null;
             /** Created By */
             created_by: string;
             /**
@@ -20122,6 +20183,8 @@ export interface components {
          *         password_secret: The stored name of the resource's password, if it has one.
          *         port: The resource's port, if it is reached through a firewall rule.
          *         access_port: That rule's port at the gateway. The store assigns it.
+         *         read_port: The port of a replicated resource that leads to its replicas. It has a rule of its own.
+         *         read_access_port: That rule's port at the gateway.
          *         mount: The resource's volume, if components mount it.
          *         is_exclusive: Only one process may write to `mount`.
          */
@@ -20194,6 +20257,10 @@ export interface components {
             port: number | null;
             /** Access Port */
             access_port: number | null;
+            /** Read Port */
+            read_port: number | null;
+            /** Read Access Port */
+            read_access_port: number | null;
             mount: components["schemas"]["SharedMount"] | null;
             /**
              * Is Exclusive
@@ -20312,6 +20379,8 @@ export interface components {
         /**
          * ResourceOrigin
          * @description The type and settings of a resource, from which a restore can create it again.
+         *
+         *     `primary` is the member of a replicated resource that was last seen in that role.
          */
         ResourceOrigin: {
             /**
@@ -20323,6 +20392,11 @@ export interface components {
             settings: {
                 [key: string]: boolean | number | string;
             };
+            /**
+             * Primary
+             * @default
+             */
+            primary: string;
         };
         /**
          * ResourcePlacement
@@ -23989,7 +24063,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing" | "process_down";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "writes_refused" | "missing_members" | "replication_lag_bytes" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing" | "process_down";
             /** Above */
             above: number | null;
             /** Below */
@@ -25166,6 +25240,11 @@ export interface components {
              * @default []
              */
             restarted: string[];
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
         };
         /**
          * RunEnd
@@ -25353,7 +25432,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing" | "process_down";
+            metric: "cpu_millis" | "memory_bytes" | "gpu_millis" | "gpu_memory_bytes" | "storage_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "writes_refused" | "missing_members" | "replication_lag_bytes" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing" | "process_down";
             /** Above */
             above?: number | null;
             /** Below */

@@ -82,21 +82,25 @@ backup:
         echo 'The input is not a PostgreSQL dump.' >&2
         exit 1
       fi
+      # Patroni connects to the database postgres as iarnet_replication, so that goes last, and the role stays.
       sql --dbname=template1 <<'SQL'
       SELECT format('ALTER DATABASE %I IS_TEMPLATE false ALLOW_CONNECTIONS false', datname),
              format('SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %L', datname),
              format('DROP DATABASE %I', datname)
-        FROM pg_database WHERE datname NOT IN ('template0', 'template1') \gexec
+        FROM pg_database WHERE datname NOT IN ('template0', 'template1')
+        ORDER BY datname = 'postgres' \gexec
       SQL
       sql --dbname=template1 --command='CREATE DATABASE postgres TEMPLATE template0'
       sql --dbname=postgres <<'SQL'
       ALTER DATABASE template1 IS_TEMPLATE false;
       DROP DATABASE template1;
       CREATE DATABASE template1 TEMPLATE template0 IS_TEMPLATE true;
-      SELECT format('DROP ROLE %I', rolname) FROM pg_roles WHERE oid >= 16384 AND rolname <> current_user \gexec
+      SELECT format('DROP ROLE %I', rolname) FROM pg_roles
+        WHERE oid >= 16384 AND rolname NOT IN (current_user, 'iarnet_replication') \gexec
       SQL
       # The superuser exists, and keeps its password. Only the roles before the first database are filtered.
-      LC_ALL=C sed -e '/^\\connect /,$b' -e "/^CREATE ROLE \"*$PGUSER\"*;/d" -e "/^ALTER ROLE \"*$PGUSER\"* WITH /d" |
+      LC_ALL=C sed -e '/^\\connect /,$b' -e "/^CREATE ROLE \"*$PGUSER\"*;/d" -e "/^ALTER ROLE \"*$PGUSER\"* WITH /d" \
+        -e '/^CREATE ROLE iarnet_replication;/d' -e '/^ALTER ROLE iarnet_replication WITH /d' |
         sql --dbname=postgres --file=- --command='SHOW iarnet.complete'
       sql --dbname="${POSTGRES_DB:-$PGUSER}" --command='SELECT 1'
       [ -n "$IARNET_RESTORE_SETTINGS" ] || exit 0
@@ -167,6 +171,8 @@ replication:
   primary_path: /primary
   replica_path: /replica
   read_port: 5433
+  read_env:
+    DATABASE_READ_URL: "postgresql://{{user}}:{{password}}@{{host}}:{{port}}/{{database}}"
   status: [iarnet-member, status]
   wait: [iarnet-member, wait]
   step_down: [iarnet-member, step-down]

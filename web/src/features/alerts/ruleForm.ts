@@ -26,6 +26,9 @@ export const PROJECT_METRICS: readonly Metric[] = [
   "memory_percent",
   "storage_percent",
   "down_replicas",
+  "writes_refused",
+  "missing_members",
+  "replication_lag_bytes",
   "certificate_days_left",
   "receiver_failures",
 ];

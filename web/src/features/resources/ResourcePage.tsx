@@ -28,6 +28,7 @@ import { BindingsCard } from "./BindingsCard";
 import { DeleteResourceDialog, RotateDialog, SettingsDialog } from "./ChangeDialogs";
 import { ConnectionCard } from "./ConnectionCard";
 import { useT } from "./locales";
+import { MembersCard } from "./MembersCard";
 import { isModelServer, type Resource, resourceQuery, useResourceType } from "./queries";
 
 /** Show a managed resource with its settings, bindings and backups. */
@@ -72,7 +73,7 @@ function ResourceDetails({ resource }: { resource: Resource }) {
   // Weights can be downloaded again.
   const needsBackups = type?.has_data && !isServer;
   const description = isServer ? t("modelServer") : kind === "external" ? t("register.effect") : type?.description;
-  const isFaulty = status === "failed" || status === "unhealthy";
+  const tone = status === "failed" || status === "unhealthy" ? "danger" : status === "degraded" ? "warning" : "info";
   return (
     <>
       <PageHeader
@@ -82,11 +83,12 @@ function ResourceDetails({ resource }: { resource: Resource }) {
         actions={<ResourceActions resource={resource} />}
       />
       <RunNotices topic={`name:${id}`} />
-      {message && <Alert tone={isFaulty ? "danger" : "info"} title={<InlineCode text={message} />} />}
+      {message && <Alert tone={tone} title={<InlineCode text={message} />} />}
       {resource.is_configured && <Alert title={<InlineCode text={t("configured")} />} />}
-      {needsBackups && ["ready", "unhealthy", "stopped"].includes(status) && (
+      {needsBackups && ["ready", "degraded", "unhealthy", "stopped"].includes(status) && (
         <MissingBackups app={id} version={status} />
       )}
+      {resource.replication && <MembersCard report={resource.replication} />}
       {kind === "template" && type && !type.is_mounted && !isServer && (
         // The key discards revealed details when a rotation or a binding makes them obsolete.
         <ConnectionCard key={[status, ...resource.bound_apps].join()} resource={resource} />

@@ -33,6 +33,23 @@ export const en = {
   move: "Move",
   configured: "The node’s configuration declares this resource, in `resources.databases` or `resources.storage`.",
   immutable: "It cannot be changed later.",
+  members: {
+    title: "Members",
+    member: "Member",
+    role: "Role",
+    state: "State",
+    lag: "Lag",
+    checked: "Checked",
+    stale: "Outdated",
+    roles: { primary: "Primary", synchronous: "Synchronous replica", replica: "Replica", unknown: "Unknown" },
+    states: {
+      running: "Running",
+      starting: "Starting",
+      cloning: "Copying the primary",
+      joining: "Joining",
+      unreachable: "Unreachable",
+    },
+  },
   formats: {
     size: "For example, `512Mi` or `2Gi`.",
     cores: "For example, `0.5` or `2`.",

@@ -36,6 +36,23 @@ export const zh: Translation<typeof en> = {
   move: "迁移",
   configured: "此托管资源由节点配置中的 `resources.databases` 或 `resources.storage` 声明。",
   immutable: "创建后不能更改。",
+  members: {
+    title: "成员",
+    member: "成员",
+    role: "角色",
+    state: "状态",
+    lag: "复制延迟",
+    checked: "检查时间",
+    stale: "已过时",
+    roles: { primary: "主库", synchronous: "同步副本", replica: "副本", unknown: "未知" },
+    states: {
+      running: "运行中",
+      starting: "启动中",
+      cloning: "正在复制主库",
+      joining: "加入中",
+      unreachable: "无法访问",
+    },
+  },
   formats: {
     size: "例如 `512Mi` 或 `2Gi`。",
     cores: "例如 `0.5` 或 `2`。",
