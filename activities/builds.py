@@ -3,13 +3,13 @@
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 from temporalio import activity
 
 from activities.app_project import get_app_project
 from activities.heartbeat import auto_heartbeat
-from iarnet.errors import IarnetError
+from iarnet.errors import IarnetError, ProviderUnavailable
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest, BuildResult
@@ -54,6 +54,19 @@ class BuildActivities:
                 error.component = request.component
                 raise
         return result.model_copy(update={"log": result.log[-5:]})
+
+    async def rebuild_lost_image(self, op_input: OperationInput, image: str) -> bool:
+        """Repeat a change's build if no reachable engine has the image, and return whether it did.
+
+        The engine that built it may have been lost together with the former leader. Raises as `build_image`.
+        """
+        plan = await self._store.deployments.get_plan(op_input.deployment_id)
+        builds = [each for each in plan.operations if each.build and each.build.image == image] if plan else []
+        with suppress(ProviderUnavailable):
+            if not builds or await self._builder.has_image(image):
+                return False
+        await self.build_image(op_input.model_copy(update={"operation": builds[0]}))
+        return True
 
     async def _add_project(self, request: BuildRequest) -> BuildRequest:
         """Set the project and its cache scope. A single project needs none, and its Dockerfiles keep their lines.

@@ -4,7 +4,7 @@ Each is idempotent by instance name, and an instance is recorded in the store be
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, suppress
 from datetime import UTC, datetime
 
@@ -21,9 +21,19 @@ from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
 from activities.startup.release_steps import ReleaseRunner
 from iarnet.data.volumes.saved_files import FileSaver, SaveResult, delete_saved_files
-from iarnet.errors import Conflict, IarnetError, InstanceExited, NotFound, NotReady, StaleEpoch
+from iarnet.errors import (
+    Conflict,
+    IarnetError,
+    ImageUnavailable,
+    InstanceExited,
+    NotFound,
+    NotReady,
+    ProviderUnavailable,
+    StaleEpoch,
+)
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
+from iarnet.models.image_pin import ImagePin
 from iarnet.models.instance import ExecResult, Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.traffic import PENDING_ADDRESS, Service
@@ -67,7 +77,9 @@ class InstanceActivities:
         logs: AppLogCollector | None = None,
         files: FileSaver | None = None,
         confirm_control: ConfirmControl | None = None,
+        rebuild: Callable[[OperationInput, str], Awaitable[bool]] | None = None,
     ) -> None:
+        self._rebuild = rebuild
         self._confirm_control = confirm_control
         self._files = files
         self._logs = logs
@@ -124,7 +136,7 @@ class InstanceActivities:
             try:
                 provider = self._providers.get(operation.provider_id)
                 project = await get_app_project(self._store, op_input.app)
-                await deliver_image(provider, self._images, operation.image, operation.image_pin, project)
+                await self._deliver_image(op_input, provider, operation.image, operation.image_pin, project)
             except IarnetError as error:
                 error.component = error.component or operation.component
                 raise
@@ -146,7 +158,7 @@ class InstanceActivities:
             if op_input.operation.is_skipped:
                 return await self._skip_job(provider, spec)
             try:
-                await deliver_image(provider, self._images, spec.image, spec.image_pin, spec.project)
+                await self._deliver_image(op_input, provider, spec.image, spec.image_pin, spec.project)
                 await self._firewall.prepare_start(provider, spec)
                 runner = ReleaseRunner(
                     self._store, provider, spec, self._handling, self._firewall.prepare_start, self._logs
@@ -304,6 +316,16 @@ class InstanceActivities:
         for note in instance.notes:
             event = {**subject, "time": self._clock(), "kind": "volume.conflict", "message": note}
             await self._store.events.add(AppEvent.model_validate(event))
+
+    async def _deliver_image(
+        self, op_input: OperationInput, provider: Provider, image: str, pin: ImagePin | None, project: str
+    ) -> None:
+        try:
+            await deliver_image(provider, self._images, image, pin, project)
+        except (ImageUnavailable, ProviderUnavailable):
+            if not (self._rebuild and await self._rebuild(op_input, image)):
+                raise
+            await deliver_image(provider, self._images, image, pin, project)
 
     async def _check_epoch(self, op_input: OperationInput) -> None:
         """Raise `StaleEpoch` if a newer change has started.

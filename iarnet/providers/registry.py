@@ -89,6 +89,11 @@ class ProviderRegistry:
             await provider.aclose()
         return None
 
+    def add_absent_local_docker(self, info: ProviderInfo) -> Provider:
+        """Add the local engine as an unreachable provider, because another process of the node has it."""
+        self.add(provider := self._docker.create_absent(info))
+        return provider
+
     def add(self, provider: Provider) -> None:
         """Add an existing provider object. Raises `AlreadyExists`."""
         if provider.info.id in self._providers:

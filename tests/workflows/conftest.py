@@ -39,13 +39,6 @@ async def short_history_client() -> AsyncIterator[Client]:
         yield client
 
 
-@pytest.fixture
-async def short_poller_ttl_client() -> AsyncIterator[Client]:
-    """Client of a Temporal server that forgets its pollers within a second."""
-    async with _temporal('matching.PollerHistoryTTL="1s"') as client:
-        yield client
-
-
 @asynccontextmanager
 async def _temporal(*values: str) -> AsyncIterator[Client]:
     """Start a Temporal server tuned like a node's embedded one, with extra dynamic configuration `values`."""

@@ -27,7 +27,7 @@ async def test_new_runs_use_new_version_while_old_runs_stay_pinned(isolated_clie
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(run_build(isolated_client, old, "1.9", secrets))
-        assert await versioning.set_current_worker_version(isolated_client, "1.9")
+        await versioning.set_current_worker_version(isolated_client, "1.9")
         old_run = await start_deployment(isolated_client, "began")
         watch = await isolated_client.start_workflow(
             "HealthWatch", HealthWatchState(app="w"), id="watch.w", task_queue=SHARED_TASK_QUEUE
@@ -36,10 +36,7 @@ async def test_new_runs_use_new_version_while_old_runs_stay_pinned(isolated_clie
         await watch.query("state")
 
         await stack.enter_async_context(run_build(isolated_client, new, "1.10", secrets))
-        assert await versioning.set_current_worker_version(isolated_client, "1.10")
-        assert not await versioning.set_current_worker_version(isolated_client, "1.9"), (
-            "a restarted old build does not become current"
-        )
+        await versioning.set_current_worker_version(isolated_client, "1.10")
         new_run = await start_deployment(isolated_client, "fresh")
         await new_run.result()
         await watch.signal("end")
@@ -51,26 +48,36 @@ async def test_new_runs_use_new_version_while_old_runs_stay_pinned(isolated_clie
         assert await list_builds(watch) == {"1.9", "1.10"}, "watches upgrade automatically"
 
 
-async def test_run_without_workers_continues_on_current_build(
-    short_poller_ttl_client: Client, tmp_path: Path
-) -> None:
+async def test_run_without_workers_continues_on_current_build(isolated_client: Client, tmp_path: Path) -> None:
     """Otherwise it would wait forever, even after a cancellation."""
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
-    async with run_build(short_poller_ttl_client, FakeChangeActivities(), "1", secrets):
-        assert await versioning.set_current_worker_version(short_poller_ttl_client, "1")
+    async with run_build(isolated_client, FakeChangeActivities(), "1", secrets):
+        await versioning.set_current_worker_version(isolated_client, "1")
         # Any task queue registers the version, but a run can be pinned only to one that has polled for workflows.
-        await (await start_deployment(short_poller_ttl_client, "first")).result()
+        await (await start_deployment(isolated_client, "first")).result()
     orphaned = await start_deployment(
-        short_poller_ttl_client,
+        isolated_client,
         "left",
         PinnedVersioningOverride(WorkerDeploymentVersion(versioning.WORKER_DEPLOYMENT_NAME, "1")),
     )
-    async with run_build(short_poller_ttl_client, FakeChangeActivities(), "2", secrets), asyncio.timeout(40):
-        assert await versioning.set_current_worker_version(short_poller_ttl_client, "2")
-        while not await unpin_orphaned_runs(short_poller_ttl_client):  # noqa: ASYNC110 - polls the server
-            await asyncio.sleep(0.1)
-        await orphaned.result()
+    async with run_build(isolated_client, FakeChangeActivities(), "2", secrets), asyncio.timeout(40):
+        await versioning.set_current_worker_version(isolated_client, "2")
+        result = asyncio.create_task(orphaned.result())
+        while not (await asyncio.wait([result], timeout=0.1))[0]:
+            await unpin_orphaned_runs(isolated_client, "2")
+        await result
         assert await list_builds(orphaned) == {"2"}
+
+
+async def test_leader_without_a_build_gets_new_runs(isolated_client: Client, tmp_path: Path) -> None:
+    secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
+    assert not await versioning.is_versioned(isolated_client)
+    async with run_build(isolated_client, FakeChangeActivities(), "1", secrets):
+        await versioning.set_current_worker_version(isolated_client, "1")
+    async with run_build(isolated_client, FakeChangeActivities(), "", secrets), asyncio.timeout(40):
+        assert await versioning.is_versioned(isolated_client)
+        await versioning.set_current_worker_version(isolated_client, "")
+        await (await start_deployment(isolated_client, "plain")).result()
 
 
 @asynccontextmanager

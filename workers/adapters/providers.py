@@ -280,8 +280,8 @@ class ProviderSupervisor:
         states = await self.store.providers.list_states()
         previous = next((s.info for s in states if s.info.id == self.local_provider_id), None)
         if previous and self.forget_engine:
-            hint = f"Start that process. If its machine is gone, run `iarnet providers rm {previous.id}`."
-            await self._report_error(previous, "The process that has this engine does not lead the node.", hint)
+            # With a monitor, its applications are moved as from any unreachable provider.
+            await self._attach(self.providers.add_absent_local_docker(previous))
         elif urls and (previous or self.docker_urls):
             where = ", ".join(urls)
             hint = "Start Docker; it is detected within seconds. Run `iarnet doctor` for details."

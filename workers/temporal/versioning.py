@@ -1,4 +1,4 @@
-"""Worker Versioning: a run finishes on the version it started on, and new runs start on the newest.
+"""Worker Versioning: a run finishes on the version it started on, and new runs start on the leader's.
 
 Watches never finish, so they upgrade automatically instead. See https://docs.temporal.io/worker-versioning.
 """
@@ -29,6 +29,12 @@ _REGISTRATION_TIMEOUT_S = 30.0
 _RETRY_INTERVAL_S = 0.1
 # The version or its task queue is not registered yet, or another worker changed the deployment concurrently.
 _RETRYABLE_STATUSES = (RPCStatusCode.NOT_FOUND, RPCStatusCode.FAILED_PRECONDITION, RPCStatusCode.ABORTED)
+_UNVERSIONED_STATUSES = (
+    RPCStatusCode.NOT_FOUND,
+    RPCStatusCode.UNIMPLEMENTED,
+    RPCStatusCode.PERMISSION_DENIED,
+    RPCStatusCode.FAILED_PRECONDITION,
+)
 
 log = structlog.get_logger()
 
@@ -51,10 +57,21 @@ def unversioned_worker_options() -> dict[str, Any]:
     return {"build_id": __version__}
 
 
-async def set_current_worker_version(client: Client, build_id: str) -> bool:
-    """Make this build the current version for new runs, or return False if a newer one is current.
+async def is_versioned(client: Client) -> bool:
+    """Return whether a worker with a build ID has used the namespace. A server may lack or deny the feature."""
+    try:
+        await _describe_deployment(client)
+    except RPCError as error:
+        if error.status not in _UNVERSIONED_STATUSES:
+            raise
+        return False
+    return True
 
-    The build's workers must already be polling.
+
+async def set_current_worker_version(client: Client, build_id: str) -> None:
+    """Send new runs to this build, whose workers must already be polling, or with "" to workers without a build ID.
+
+    Only the leader runs workers, so its build is current even if it is not the newest.
 
     Raises:
         RPCError: The request failed, or the server does not know the workers after 30 s.
@@ -69,17 +86,17 @@ async def set_current_worker_version(client: Client, build_id: str) -> bool:
         await asyncio.sleep(_RETRY_INTERVAL_S)
 
 
-async def _try_set_current(client: Client, build_id: str) -> bool:
-    service = client.workflow_service
-    found: DescribeWorkerDeploymentResponse = await service.describe_worker_deployment(
-        DescribeWorkerDeploymentRequest(namespace=client.namespace, deployment_name=WORKER_DEPLOYMENT_NAME)
-    )
+async def _describe_deployment(client: Client) -> DescribeWorkerDeploymentResponse:
+    request = DescribeWorkerDeploymentRequest(namespace=client.namespace, deployment_name=WORKER_DEPLOYMENT_NAME)
+    return await client.workflow_service.describe_worker_deployment(request)
+
+
+async def _try_set_current(client: Client, build_id: str) -> None:
+    found = await _describe_deployment(client)
     current: VersionMessage = found.worker_deployment_info.routing_config.current_deployment_version
-    if current.build_id and _parse_version(current.build_id) >= _parse_version(build_id):
-        if current.build_id != build_id:
-            log.info("a newer build is the current version", build=build_id, current=current.build_id)
-        return current.build_id == build_id
-    await service.set_worker_deployment_current_version(
+    if current.build_id == build_id:
+        return
+    await client.workflow_service.set_worker_deployment_current_version(
         SetWorkerDeploymentCurrentVersionRequest(
             namespace=client.namespace,
             deployment_name=WORKER_DEPLOYMENT_NAME,
@@ -89,8 +106,3 @@ async def _try_set_current(client: Client, build_id: str) -> bool:
         )
     )
     log.info("build set as the current version", build=build_id, before=current.build_id)
-    return True
-
-
-def _parse_version(build_id: str) -> tuple[int, ...]:
-    return tuple(map(int, build_id.split(".")))

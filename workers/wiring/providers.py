@@ -26,8 +26,10 @@ def wire_providers(node: NodeAdapters) -> Wiring:
     helpers = VolumeHelpers(store, providers, node.builder, node.owner, node.settings.volumes.helper_image)
     files = FileSaver(store, providers, helpers, node.settings.retention.to_policy(), clock)
     confirm = node.control.standby.confirm_control
+    builds = BuildActivities(store, node.builder, node.secrets)
+    rebuild = None if node.leadership.is_alone else builds.rebuild_lost_image
     instances = InstanceActivities(
-        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs, files, confirm
+        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs, files, confirm, rebuild
     )
     locks = instances.removal_locks
     require = partial(confirm, needs_majority=True)
@@ -64,7 +66,7 @@ def wire_providers(node: NodeAdapters) -> Wiring:
             pauses.pause_instances,
             reconciliation.reconcile_provider,
         ],
-        builds=[BuildActivities(store, node.builder, node.secrets).build_image],
+        builds=[builds.build_image],
         controllers={
             "recovered": [machines.controller],
             "network": [node.peer_providers.create_controller()],

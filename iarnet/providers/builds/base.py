@@ -18,6 +18,10 @@ class ImageBuilder(Protocol):
         """
         ...
 
+    async def has_image(self, image: str) -> bool:
+        """Return whether the image has been built. Raises `ProviderUnavailable` if that is unknown."""
+        ...
+
     async def remove_images(self, app: str) -> None:
         """Remove the application's built images that no container uses."""
         ...

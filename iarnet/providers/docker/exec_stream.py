@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from iarnet.providers.docker_engine.client import DockerEngineClient
 from iarnet.providers.docker_engine.upgrades import open_upgraded_connection
+from iarnet.runtime.fence import confirm_leadership
 
 _HEADER = struct.Struct(">B3xL")
 STDOUT_STREAM_ID = 1
@@ -106,6 +107,7 @@ async def open_exec_stream(
         Conflict: The container is not running.
         ProviderUnavailable: The engine is unreachable.
     """
+    await confirm_leadership()
     created = await engine.query(lambda c: c.exec_create(container, list(command), stdin=stdin, tty=tty))
     version = await engine.query(lambda c: str(c.api_version))
     reader, writer, socket_transport = await open_upgraded_connection(

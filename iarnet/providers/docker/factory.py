@@ -21,7 +21,7 @@ from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, Gatewa
 from iarnet.providers.docker.host_directories import HostDirectories
 from iarnet.providers.docker.machine import MachineProvider
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker_engine.connection import DockerEngineConnection, TlsFiles
+from iarnet.providers.docker_engine.connection import AbsentEngineConnection, DockerEngineConnection, TlsFiles
 from iarnet.providers.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.providers.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
@@ -99,6 +99,10 @@ class DockerProviderFactory:
         directories = HostDirectories(self._options.host_directories) if urlsplit(url).scheme == "unix" else None
         gateway_image = None if host_network else self._options.gateway_image
         return self._create(labeled, connection, gateway_image, devices, directories)
+
+    def create_absent(self, info: ProviderInfo) -> DockerProvider:
+        """Create the provider for the node's local engine on another machine, which stays unreachable."""
+        return self._create(info, AbsentEngineConnection(info.id))
 
     async def create_registered(
         self, info: ProviderInfo, registration: ProviderRegistration, directory: Path

@@ -14,7 +14,7 @@ from docker.transport.unixconn import UnixHTTPAdapter
 from requests.adapters import HTTPAdapter
 from urllib3.connection import HTTPConnection
 
-from iarnet.errors import InvalidInput
+from iarnet.errors import InvalidInput, ProviderUnavailable
 from iarnet.providers.docker_engine.ssh import SshTunnel
 
 MIN_API_VERSION = "1.41"
@@ -145,6 +145,29 @@ class DockerEngineConnection:
             return False
         pair = (str(self.tls.cert), str(self.tls.key))
         return docker.tls.TLSConfig(client_cert=pair, ca_cert=str(self.tls.ca), verify=True)
+
+
+class AbsentEngineConnection(DockerEngineConnection):
+    """Stands in for the node's local engine while another process has it. Every use raises `ProviderUnavailable`."""
+
+    def __init__(self, provider_id: str) -> None:
+        super().__init__("unix:///absent", host_network=False)
+        self._provider_id = provider_id
+
+    def client(self) -> docker.APIClient:
+        """Raise `ProviderUnavailable`."""
+        raise self._build_error()
+
+    def socket_path(self) -> str:
+        """Raise `ProviderUnavailable`."""
+        raise self._build_error()
+
+    def _build_error(self) -> ProviderUnavailable:
+        return ProviderUnavailable(
+            "The process that has this Docker engine does not lead the node.",
+            where=self._provider_id,
+            hint=f"Start that process. If its machine is gone, run `iarnet providers rm {self._provider_id}`.",
+        )
 
 
 class _KeepaliveAdapter(HTTPAdapter):

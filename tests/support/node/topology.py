@@ -33,12 +33,17 @@ _PORTS = (
 
 
 @dataclass
-class Api(NodeProcess):
-    command: ClassVar[str] = "node api"
+class FullProcess(NodeProcess):
+    """`iarnet up` as one of several processes."""
 
     @property
     def token(self) -> str:
         return Path(self.extra["IARNET_TOKEN_FILE"]).read_text().strip()
+
+
+@dataclass
+class Api(FullProcess):
+    command: ClassVar[str] = "node api"
 
 
 @dataclass
@@ -87,6 +92,18 @@ class Topology:
 
     def worker(self, folder: str, docker_url: str = "none", **extra: str) -> Worker:
         return Worker(self.directory / folder, docker_url, extra={**self.shared, **extra})
+
+    def full(self, folder: str, docker_url: str = "none", **extra: str) -> FullProcess:
+        return FullProcess(self.directory / folder, docker_url, extra={**self.shared, **extra})
+
+    def query(self, statement: str) -> str:
+        """Return the result of a query of the store, with a line for each row."""
+        argv = [postgres.BIN / "psql", "-qXAt", self.shared["IARNET_DATABASE_URL"], "-c", statement]
+        return subprocess.run(argv, capture_output=True, text=True, timeout=60, check=True).stdout.strip()
+
+    def find_leader(self) -> str:
+        """Return the name of the process that holds the lease, or ""."""
+        return self.query("SELECT process::json->>'name' FROM node_processes JOIN leader_lease ON holder = id")
 
     def cli(self, *words: str) -> str:
         command = [str(PROGRAMS / "temporal"), *words, "--address", self.temporal_address, "--namespace", "iarnet"]

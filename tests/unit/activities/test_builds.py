@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from types import SimpleNamespace
 from typing import Any, cast
 from unittest.mock import AsyncMock
@@ -9,6 +10,7 @@ from unittest.mock import AsyncMock
 from temporalio.testing import ActivityEnvironment
 
 from activities.builds import MAX_BUILD_LOG_LINES, MAX_CONCURRENT_BUILDS, BuildActivities
+from iarnet.errors import ProviderUnavailable
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
@@ -105,3 +107,16 @@ async def test_queued_build_heartbeats_and_can_be_cancelled() -> None:
         builder.go.set()
     assert (builder.started, last.cancelled()) == (MAX_CONCURRENT_BUILDS, True)
     await build(activities)
+
+
+async def test_image_of_a_lost_engine_is_built_again() -> None:
+    request = BuildRequest(app="shop", component="web", tree="t", build=BuildSpec(context="."), image="i")
+    plan = SimpleNamespace(operations=[Operation(id="b", kind="build", build=request)])
+    builder = AsyncMock(build=AsyncMock(side_effect=VerboseBuilder().build))
+    activities = build_activities(builder)
+    cast(Any, activities)._store.deployments = SimpleNamespace(get_plan=AsyncMock(return_value=plan))
+    deploy = OperationInput.model_construct(deployment_id="d", operation=Operation(id="d", kind="deploy"))
+    rebuild = partial(ActivityEnvironment().run, activities.rebuild_lost_image, deploy)
+    builder.has_image.side_effect = [True, False, ProviderUnavailable("The engine is lost.")]
+    assert [await rebuild(image) for image in ("prebuilt", "i", "i", "i")] == [False, False, True, True]
+    assert builder.build.await_count == 2
