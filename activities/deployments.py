@@ -6,7 +6,6 @@ from contextlib import suppress
 
 from temporalio import activity
 
-from activities.node_selection import NodeSelector
 from activities.rollouts import settle_rollout
 from iarnet.analysis.service.base import is_analysis_current
 from iarnet.analysis.service.cache import find_analysis
@@ -58,7 +57,7 @@ class DeploymentRecordActivities:
     """Activities that maintain deployment records.
 
     Args:
-        node_selector: Chooses the node that executes a change.
+        node: The node's name.
         on_domain_removed: Called with each domain of a deleted application.
         gateway: Queried for the ports that it failed to bind.
         diagnose: Returns the problems in the log of a failed instance.
@@ -68,7 +67,7 @@ class DeploymentRecordActivities:
     def __init__(
         self,
         store: Store,
-        node_selector: NodeSelector,
+        node: str,
         clock: Clock,
         on_domain_removed: Callable[[str], Awaitable[None]],
         gateway: Gateway | None = None,
@@ -80,7 +79,7 @@ class DeploymentRecordActivities:
         self._diagnose = diagnose
         self._default_domains = DefaultDomains(store, on_domain_removed, base_domain)
         self._store = store
-        self._select_node = node_selector
+        self._node = node
         self._port_checker = PublishedPortChecker()
         self._clock = clock
         self._on_domain_removed = on_domain_removed
@@ -89,9 +88,8 @@ class DeploymentRecordActivities:
     @activity.defn
     async def begin_change(self, begin: BeginChangeInput) -> StartedDeployment:
         """Increment the application's epoch and record the deployment. Idempotent per workflow run."""
-        node = await self._select_node(begin.app)
         deployment = await self._store.deployments.begin(
-            begin.model_copy(update={"node": node, "trace": get_trace_id()})
+            begin.model_copy(update={"node": self._node, "trace": get_trace_id()})
         )
         fault_injection.crash_if_fault_armed("deployment.begun")
         await self._add_event(deployment, "change.started", f"{begin.cause}: deployment {deployment.id} started")

@@ -1,4 +1,4 @@
-"""Per-instance locks. They need only span one process, because a provider has a single home node."""
+"""Per-instance locks. They need only span one process, because only the leader uses providers."""
 
 import asyncio
 from weakref import WeakValueDictionary

@@ -10,7 +10,7 @@ from iarnet.store.base import Clock, Store
 
 
 class PreviewActivities:
-    """Activities that need only the store and the resource types, so any worker runs them."""
+    """Activities that need only the store and the resource types."""
 
     def __init__(self, store: Store, catalog: ResourceCatalog, clock: Clock) -> None:
         self._store = store

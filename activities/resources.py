@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 
 class ResourceActivities:
-    """Activities that need only the store and the resource types, so any worker runs them."""
+    """Activities that need only the store and the resource types."""
 
     def __init__(self, store: Store, secrets: SecretStore, catalog: ResourceCatalog, clock: Clock) -> None:
         self._store = store

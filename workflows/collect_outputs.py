@@ -12,7 +12,7 @@ from workflows.runtime.workflow_id import require_workflow_id
 
 @workflow.defn
 class CollectOutputs:
-    """Workflow that repeats the failed collection of a finished task's outputs, on its provider's home node."""
+    """Workflow that repeats the failed collection of a finished task's outputs."""
 
     @workflow.run
     async def run(self, request: CollectOutputsRequest) -> TaskOutputs:

@@ -14,7 +14,7 @@ from workflows.task_attempts import TaskAttempts
 
 @workflow.defn
 class RunTask:
-    """Workflow that waits until the queue assigns its task, and runs each attempt on the provider's home node.
+    """Workflow that waits until the queue assigns its task, and runs each attempt.
 
     It fails with the task's error unless the task succeeds. Cancelling it stops the task.
     """

@@ -20,7 +20,7 @@ _STEPS = {
 
 
 class TaskAttempts:
-    """Runs each attempt of one row of the queue on its provider's home node."""
+    """Runs each attempt of one row of the queue."""
 
     def __init__(self) -> None:
         self._node = ""

@@ -6,9 +6,9 @@ from pydantic import Field
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
-from iarnet.errors import NodeUnreachable, PrerequisiteMissing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.models.base import StrictBoolean, Value
-from iarnet.models.retention import PruneProblem, PruneReport, PruneRequest
+from iarnet.models.retention import PruneReport, PruneRequest
 
 router = APIRouter(prefix="/api/v1/node", tags=["node"])
 
@@ -36,15 +36,7 @@ class PruneResult(Value):
 async def prune_node(
     context: ContextDep, starter: StarterDep, runs: RunsDep, body: PruneBody = PruneBody()
 ) -> PruneResult:
-    """Apply the `retention` settings now, on every node that shares this store, and wait for the result."""
-    homes = {state.info.home for state in await context.store.providers.list_states()}
-    reports = []
-    # One at a time, because the nodes would delete the same records.
-    for node in sorted(homes - {""}) or [""]:
-        run = await starter.prune(PruneRequest(node=node, dry_run=body.dry_run))
-        try:
-            reports.append(await runs.result(run.workflow_id, run.run_id, PruneReport))
-        except NodeUnreachable as error:
-            problem = PruneProblem(code=type(error).__name__, where=node, message=error.message, hint=error.hint)
-            reports.append(PruneReport(node=node, problems=(problem,)))
-    return PruneResult(dry_run=body.dry_run, nodes=reports)
+    """Apply the `retention` settings now, and wait for the result."""
+    run = await starter.prune(PruneRequest(node=context.node, dry_run=body.dry_run))
+    report = await runs.result(run.workflow_id, run.run_id, PruneReport)
+    return PruneResult(dry_run=body.dry_run, nodes=[report])

@@ -10,7 +10,6 @@ from iarnet.models.project import ProjectFilter
 from iarnet.models.provider import ProviderHealth, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, Capacity, ResourceKind, Resources
 from iarnet.models.task import ACTIVE_STATES
-from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.registry import registered_provider_info
 from iarnet.scheduling.placement.capacity import select_distinct_machines
 
@@ -26,9 +25,7 @@ async def list_resources(context: ApiContext) -> list[ComputeResource]:
     states |= {state.info.id: state for state in await rows.list_states()}
     created = await rows.list_creation_times()
     counted = {state.info.id for state in select_distinct_machines([*states.values()])}
-    described = (
-        describe_resource(states[id], registered.get(id), created.get(id, now), now) for id in sorted(states)
-    )
+    described = (describe_resource(states[id], registered.get(id), created.get(id, now)) for id in sorted(states))
     return [each.model_copy(update={"counts_in_total": each.id in counted}) for each in described]
 
 
@@ -42,12 +39,12 @@ async def get_resource(context: ApiContext, provider_id: str) -> ComputeResource
 
 
 def describe_resource(
-    state: ProviderState, registration: ProviderRegistration | None, created_at: datetime, now: datetime
+    state: ProviderState, registration: ProviderRegistration | None, created_at: datetime
 ) -> ComputeResource:
     """Return a provider as a resource. What a user can edit comes from its registration, which is never stale."""
     info, capacity = state.info, state.capacity
     edited = registration or info
-    status, problem, hint = _describe_status(state, now)
+    status, problem, hint = _describe_status(state)
     return ComputeResource(
         id=info.id,
         name=edited.name or info.id,
@@ -106,14 +103,11 @@ async def list_task_reservations(
     ]
 
 
-def _describe_status(state: ProviderState, now: datetime) -> tuple[ResourceStatus, str, str]:
+def _describe_status(state: ProviderState) -> tuple[ResourceStatus, str, str]:
     health = state.health
     if state.status == "unreachable":
         has_responded = state.capacity != _NO_CAPACITY
         return "disconnected" if has_responded else "error", health.problem or "It does not respond.", health.hint
-    # An advertised state changes only with gossip, so its age says nothing.
-    if not state.is_advertised and is_provider_stale(state, now):
-        return "disconnected", f"Node {state.info.home} has stopped reporting it.", "Check that the node is running."
     return "error" if health.problem else "connected", health.problem, health.hint
 
 

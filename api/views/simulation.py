@@ -14,14 +14,12 @@ from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.provider import ProviderState
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.simulation import Scenario, SimulatedWorkload, SimulationResult
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.failover import find_waiting_components, is_finished_job
-from iarnet.planning.node_selection import choose_controlling_node
 from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.base import Provider
 from iarnet.scheduling.placement.affinity import (
@@ -150,7 +148,7 @@ class _Migration:
         revision, snapshot, replicas = self.revision, self.snapshot, [*self._list_replicas()]
         if all(instance.provider_id in snapshot.active for _, instance in replicas):
             return []
-        candidates, app = self._list_candidates(context), revision.app
+        candidates, app = [*self.snapshot.states.values()], revision.app
         request = ChangeRequest(app=app, cause="migrate", avoid_providers=tuple(sorted(snapshot.unreachable)))
         architectures = await find_image_architectures(context.images, revision, candidates)
         others = remove_app_workloads(select_project_workloads(self.providers.context, self.project), app)
@@ -171,12 +169,6 @@ class _Migration:
         for component in self.revision.components:
             instances = (newest.get((component.name, replica)) for replica in range(component.replicas))
             yield from ((component, instance) for instance in instances if instance)
-
-    def _list_candidates(self, context: ApiContext) -> list[ProviderState]:
-        """Return the providers of the node that would execute the change."""
-        states, used = [*self.snapshot.states.values()], {each.provider_id for each in self.snapshot.actual}
-        node = choose_controlling_node(context.node, states, used, (), context.clock())
-        return [state for state in states if state.info.home in ("", node) or state.status != "active"]
 
     def _apply(
         self, component: Component, instance: Instance, placement: Placement, obstacle: str

@@ -19,7 +19,7 @@ from iarnet.traffic.gateway.base import Gateway
 _STATE_INTERVAL_S, _REQUEST_INTERVAL_S = 5.0, 15.0
 # A sample stands for the time since the previous one. After a longer pause, nobody knows what happened.
 _MAX_SAMPLE_GAP = timedelta(seconds=30)
-# The state of a provider is this old if its home node is down.
+# The state of a provider is this old after the node was down.
 _MAX_PROVIDER_STATE_AGE = timedelta(minutes=2)
 # Bounds what a peer can report, so that sums in the database cannot overflow.
 _MAX_INCREASE = 10**10

@@ -127,17 +127,6 @@ class SqlProviderRepository:
         if await self._database.write(work):
             await self._database.write_serializable(lambda connection: apply_prices(connection, state.info.id, now))
 
-    async def claim_home(self, state: ProviderState) -> str:
-        """Insert the state if there is none, and return the stored owning node."""
-        values = {"id": state.info.id, "state": state, "seen_at": state.seen_at}
-
-        def work(connection: Connection) -> str:
-            insert_if_absent(connection, provider_states, values)
-            stored: ProviderState = select_rows(connection, _STATES, id=state.info.id).scalar_one()
-            return stored.info.home
-
-        return await self._database.write(work)
-
     async def list_states(self) -> list[ProviderState]:
         """Read all states, ordered by provider ID, with `reserved` and `granted` taken from the ledger."""
         now = self._clock()

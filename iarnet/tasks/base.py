@@ -24,7 +24,6 @@ class TaskPolicy:
 
     node: str
     owner: str
-    shares_store: bool
     max_concurrent: int
     timeout_s: float
     cleanup: bool

@@ -100,9 +100,7 @@ class TaskBuilder:
 
     async def _plan(self, task: Task) -> TaskBuild:
         source, providers = _get_source(task), await self._list_providers(task)
-        # Any node on a shared store may notify the workflow, but only the home of a provider can deliver the image.
-        homes = {each.home for each in providers if each.home and self.policy.shares_store}
-        build = TaskBuild(node=self.policy.node if self.policy.node in homes else min(homes, default=""))
+        build = TaskBuild()
         if not source.is_upload:
             return build
         upload = await self.store.uploads.find(task.project, source.ref)

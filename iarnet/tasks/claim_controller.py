@@ -1,11 +1,10 @@
 """The loop that stops expired and idle claims, and keeps their ports open (decision 0152)."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
 from iarnet.errors import NotFound
-from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.scheduling.queue import claim_lifecycle as lifecycle
@@ -49,7 +48,7 @@ class ClaimController:
         needs_usage = any(lifecycle.get_claim_state(each).options.idle_timeout_s for each in claims)
         reports = await self._store.usage.list_reports() if needs_usage else []
         by_provider = {report.source: report for report in reports if report.kind == "provider"}
-        served = [each for each in claims if not each.is_stop_requested and self._is_served_here(each, states)]
+        served = [each for each in claims if not each.is_stop_requested]
         endpoints = await self._forwarder.serve(served)
         for claim in claims:
             if claim.id in endpoints:
@@ -64,13 +63,6 @@ class ClaimController:
 
     async def _run_pass(self) -> float | None:
         return None if await self.check_claims() else IDLE_S
-
-    def _is_served_here(self, claim: Task, states: Mapping[str, ProviderState]) -> bool:
-        """Return whether this node forwards a claim's ports. Of several on one store, only one knows its provider."""
-        if not self._tasks.policy.shares_store:
-            return True
-        state = states.get(claim.attempts[-1].provider_id) if claim.attempts else None
-        return state is not None and state.info.home == self._tasks.policy.node
 
     async def _apply(self, claim: Task, change: Callable[[Task], Task]) -> None:
         """Store a change, without a transaction if it has no effect on the row as it was read."""

@@ -11,11 +11,9 @@ import structlog
 
 from iarnet.errors import InsufficientCapacity, NotFound, QuotaExceeded
 from iarnet.models.lease import Lease, select_counted
-from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot, TaskAssignment
 from iarnet.models.workload import is_task_app
-from iarnet.planning.node_selection import is_provider_stale
 from iarnet.runtime import fault_injection
 from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.scheduling.placement.capacity import add_reservation, group_by_ledger
@@ -172,7 +170,7 @@ class TaskDispatcher:
         """Read the rest of a snapshot. `queued` is newest first, and `pending` has provider IDs by task ID."""
         active, now = await self._store.tasks.list_tasks(ACTIVE_STATES), time.monotonic()
         borrowed = await self._list_borrowed_tasks()
-        # Only the node that knows a peer can ask it. Another node on this store has its own entry for that peer.
+        # An entry for a peer may be from before the node was renamed.
         known = await self._store.providers.list_states()
         states = {s.info.id: s for s in known if not s.info.node_id or s.info.home == self._policy.node}
         assigned, pools = {task.id for task in active}, group_by_ledger([*states.values()])
@@ -199,7 +197,7 @@ class TaskDispatcher:
             active=tuple(active),
             providers=tuple(states.values()),
             max_concurrent=self._policy.max_concurrent,
-            refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
+            refusals=(*self._peers.refusals, *paused),
             borrowed=borrowed,
             nominations=self.preemptor.list_nominations(),
             deferred=unrouted | self.turns.list_deferred(takers, states.values()),
@@ -215,7 +213,6 @@ class TaskDispatcher:
             return
         states, now = await self._store.providers.list_states(), time.monotonic()
         paused = {id: pause.reason for id, pause in self._pauses.items() if pause.until > now}
-        paused |= {refusal.provider_id: refusal.reason for refusal in self._refuse_stale(states)}
         limit, volumes = self._policy.max_concurrent, await load_volume_statuses(self._store, members, states)
         await start_members(
             self._store.tasks, members, states, paused=paused, max_active=limit, now=self._clock(), volumes=volumes
@@ -269,12 +266,6 @@ class TaskDispatcher:
             {d.task_id: d.reason for d in changed if not (is_provisional and waiting[d.task_id].message)}
         )
 
-    def _refuse_stale(self, states: Iterable[ProviderState]) -> list[ProviderRefusal]:
-        """Keep tasks off the providers of a node on this store that is down. Their last state says `active`."""
-        others = (s for s in states if self._policy.shares_store and s.info.home != self._policy.node)
-        stale = (state.info for state in others if is_provider_stale(state, self._clock()))
-        return [ProviderRefusal(info.id, f"Node {info.home} has stopped reporting it.") for info in stale]
-
     async def _list_borrowed_tasks(self) -> tuple[Lease, ...]:
         """Return the ledger's entries for other nodes' tasks that have not exited."""
         apps = [each.ledger_app for each in await self._store.peer_leases.list() if is_task_app(each.app)]
@@ -287,15 +278,14 @@ class TaskDispatcher:
         while batch := await self._store.tasks.list_notices(_NOTICE_BATCH):
             await self._send_notices([task for task, _ in batch])
             await self._store.tasks.clear_notices({task.id: receipt for task, receipt in batch})
-        # Another process can ask for a notice without changing the task.
-        return None if self._policy.shares_store else IDLE_S
+        return IDLE_S
 
     async def _send_notices(self, tasks: Sequence[Task]) -> None:
         homes = {state.info.id: state.info.home for state in await self._store.providers.list_states()}
 
         def build_notice(task: Task) -> TaskNotice:
             if task.build and task.awaits_build:
-                return TaskNotice(node=task.build.node or self._policy.node, build_id=task.build_id)
+                return TaskNotice(node=self._policy.node, build_id=task.build_id)
             if task.state in WAITING_STATES:
                 return TaskNotice(message=task.message)
             attempt = task.active_attempt

@@ -15,7 +15,6 @@ from activities.builds import BuildActivities
 from activities.deployments import DeploymentRecordActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
-from activities.node_selection import standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE
 from activities.planning import PlanningActivities
 from activities.smoke_tests import SmokeTestActivities
@@ -204,7 +203,7 @@ class ReleaseHarness:
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         planning = PlanningActivities(store, providers, ports, resolver, NODE, NODE, clock)
         watches, monitors = self.watch_activities(), self._monitors
-        records = DeploymentRecordActivities(store, standalone_node_selector(NODE), clock, _unexpected_domain_removal)
+        records = DeploymentRecordActivities(store, NODE, clock, _unexpected_domain_removal)
         instances = InstanceActivities(
             store, providers, UnavailableImageBuilder(), self.gateways, monitors.expect_events
         )

@@ -15,7 +15,7 @@ from temporalio.worker import Worker
 
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.errors import ActivityFailureInterceptor
-from activities.node_selection import NodeSelectionActivities, standalone_node_selector
+from activities.node_selection import NodeSelectionActivities
 from activities.options import SHARED_TASK_QUEUE, node_task_queue
 from iarnet.errors import AuthorityRefused, GatewayUnavailable, NotFound, RateLimited
 from iarnet.models.activity_io import CertificateStatus
@@ -74,7 +74,6 @@ class CertificateHarness:
         self.internal_ca = InternalCA(self.secrets, NODE, utc_now, [HOST])
         self.acme = FakeIssuer(self.sign)
         issuers = {"internal": self.internal_ca, "acme": self.acme}
-        self.node_selector = standalone_node_selector(NODE)
         self.activities = CertificateActivities(store, self.secrets, self.gateway, issuers, utc_now)
 
     async def sign(self) -> IssuedCertificate:
@@ -168,7 +167,7 @@ async def run_workers(harness: CertificateHarness) -> AsyncIterator[None]:
         activities.get_certificate_status,
         activities.set_domain_error,
         activities.delete_certificate_keys,
-        NodeSelectionActivities(lambda app: harness.node_selector(app)).select_node,
+        NodeSelectionActivities(NODE).select_node,
     ]
     failures = ActivityFailureInterceptor(harness.secrets)
     async with (
@@ -397,17 +396,3 @@ async def test_retry_signal_survives_continue_as_new(tmp_path: Path, continue_as
             return harness.acme.calls == 2
 
         await until(asked_again)
-
-
-async def test_node_selection_failure_is_recorded_and_retried(harness: CertificateHarness) -> None:
-    async def no_node(app: str) -> str:
-        raise NotFound("No node is available.")
-
-    found, harness.node_selector = harness.node_selector, no_node
-    await harness.add("internal")
-    await ensure_certificate_watch(harness.client, HOST)
-    assert await harness.problem() == "No node is available."
-    await until(harness.timers)
-    harness.node_selector = found
-    await harness.signal_changed()
-    await harness.certificate()

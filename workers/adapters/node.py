@@ -13,7 +13,6 @@ from temporalio.client import Client
 
 from activities.groups import notify_group_workflow
 from activities.leases import notify_lease_workflow
-from activities.node_selection import NodeSelector, standalone_node_selector
 from activities.watches import WatchActivities, request_healing
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.federation.groups.service import GroupService
@@ -63,7 +62,6 @@ class NodeAdapters(LocalAdapters):
     watches: WatchActivities
     firewall: FirewallController
     model_paths: ModelPaths
-    select_node: NodeSelector
 
 
 async def open_node_adapters(
@@ -122,7 +120,6 @@ async def open_node_adapters(
 
     control = NodeControl(local, client, sharing, peer_providers, inference.catalog)
     watches = WatchActivities(store, providers, monitors, client, clock, control.standby.require_majority)
-    select_node = standalone_node_selector(node)
     model_paths = ModelPaths(
         store, providers, local.gateways, clock, local_id=local_id, owner=owner, get_node_id=network.get_node_id
     )
@@ -151,7 +148,6 @@ async def open_node_adapters(
             store, providers, local.gateways, local_id, watches.start_change, settings.egress, model_paths
         ),
         model_paths=model_paths,
-        select_node=select_node,
     )
 
 

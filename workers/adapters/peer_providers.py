@@ -59,7 +59,6 @@ class PeerProviderSupervisor:
         self, local: LocalAdapters, client: Client, monitors: ProviderMonitorRegistry, controls: ControlTable
     ) -> None:
         self._node = local.settings.node_name
-        self._shares_store = local.settings.shares_store
         self._local_provider_id = LOCAL_PROVIDER_ID
         self._owner = local.owner
         self._store = local.store
@@ -82,7 +81,7 @@ class PeerProviderSupervisor:
     @asynccontextmanager
     async def supervise(self) -> AsyncIterator[None]:
         """Attach the providers that the previous process used, without waiting for their peers."""
-        states = [state for state in await self._store.providers.list_states() if self._is_own(state.info)]
+        states = [state for state in await self._store.providers.list_states() if state.info.node_id]
         self._infos = {state.info.id: state.info.model_copy(update={"home": self._node}) for state in states}
         self._providers.connect_discovered = self._attach
         for state in states:
@@ -204,10 +203,6 @@ class PeerProviderSupervisor:
                 self._infos.setdefault(info.id, info)
                 self._attach(info.id)
 
-    def _is_own(self, info: ProviderInfo) -> bool:
-        """Return whether this node stored a peer's provider, possibly before it was renamed."""
-        return bool(info.node_id) and (info.home == self._node or not self._shares_store)
-
     async def _update_attachments(
         self, peers: Sequence[Peer], advertised: Mapping[str, ProviderInfo], lost: Collection[str]
     ) -> None:
@@ -261,7 +256,7 @@ class PeerProviderSupervisor:
             ):
                 await self._store.providers.save_state(state)
         for id, before in stored.items():
-            if self._is_own(before.info) and id not in self._infos:
+            if before.info.node_id and id not in self._infos:
                 await self._store.providers.unregister(id)
 
     def _attach(self, provider_id: str) -> None:

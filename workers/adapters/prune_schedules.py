@@ -30,7 +30,7 @@ def create_retention_controller(
     """Return the controller that has images pruned soon after a deployment, and everything once an hour."""
     node, retention = settings.node_name, settings.retention
     mirror = ScheduleMirror(client, rf"prune\.(retention|images)\.{re.escape(node)}")
-    # Nodes that share a store would otherwise delete the same records at the same time.
+    # The nodes of a network would otherwise prune at the same time.
     offset = timedelta(seconds=zlib.crc32(node.encode())) % _RETENTION_INTERVAL
     hourly = ScheduleSpec(
         intervals=[ScheduleIntervalSpec(_RETENTION_INTERVAL, offset)], start_at=clock() + _RETENTION_INTERVAL

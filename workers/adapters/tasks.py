@@ -43,9 +43,7 @@ def create_task_service(
 
     The tasks compete with the borrowers in `leases`. Setting `wakeup` wakes the dispatcher.
     """
-    policy = create_task_policy(
-        settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
-    )
+    policy = create_task_policy(settings.tasks, node=settings.node_name, owner=owner)
     policy = replace(
         policy,
         placement=settings.placement_context,
@@ -72,12 +70,11 @@ def create_task_service(
     return TaskService(store, providers, secrets, dispatcher, janitor, policy, clock, builds)
 
 
-def create_task_policy(tasks: TaskSettings, *, node: str, owner: str, shares_store: bool) -> TaskPolicy:
+def create_task_policy(tasks: TaskSettings, *, node: str, owner: str) -> TaskPolicy:
     """Return a node's policy from its settings."""
     return TaskPolicy(
         node=node,
         owner=owner,
-        shares_store=shares_store,
         max_concurrent=tasks.max_concurrent,
         timeout_s=tasks.timeout_s,
         cleanup=tasks.cleanup,

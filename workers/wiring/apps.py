@@ -32,7 +32,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
     watch_certificate = partial(ensure_certificate_watch, client, changed=True)
     records = DeploymentRecordActivities(
         store,
-        node.select_node,
+        node.settings.node_name,
         clock,
         watch_certificate,
         node.gateway,

@@ -65,7 +65,6 @@ def _create_alert_controllers(node: NodeAdapters) -> list[Controller]:
         clock,
         measure_host=measure_host,
         list_controllers=node.runner.list_statuses,
-        shares_store=settings.shares_store,
     )
     sender = NotificationSender(node.secrets, node.owner)
     dispatcher = NotificationDispatcher(store, sender, settings.node_name, clock, group_wait_s=config.group_wait_s)

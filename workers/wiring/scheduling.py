@@ -6,5 +6,5 @@ from workers.wiring.base import Wiring
 
 
 def wire_scheduling(node: NodeAdapters) -> Wiring:
-    """Wire the selection of the node that runs a change."""
-    return Wiring(shared=[NodeSelectionActivities(node.select_node).select_node])
+    """Wire the activity that tells workflows the name of the node."""
+    return Wiring(shared=[NodeSelectionActivities(node.settings.node_name).select_node])

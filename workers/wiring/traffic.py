@@ -1,7 +1,6 @@
 """Wiring of `iarnet.traffic`."""
 
 from activities.certificates import CertificateActivities
-from iarnet.traffic.gateway.composite import create_refresh_controller
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Wiring
 
@@ -12,8 +11,6 @@ def wire_traffic(node: NodeAdapters) -> Wiring:
         node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock, node.gateway.local
     )
     controllers = [node.mesh.controller, node.firewall.controller, node.model_paths.controller]
-    if node.settings.shares_store and node.settings.gateway.enabled:
-        controllers.append(create_refresh_controller(node.gateway))
     return Wiring(
         shared=[
             certificates.get_certificate_status,

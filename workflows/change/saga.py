@@ -491,7 +491,6 @@ class ChangeSaga:
     async def _finish(
         self, deployment: Deployment, status: DeploymentStatus, failure: DeploymentFailure | None, duration_s: float
     ) -> ChangeResult:
-        # A local activity runs on any worker, so the result is recorded even if the controlling node is down.
         result = await workflow.execute_local_activity_method(
             DeploymentRecordActivities.finish_change,
             FinishChangeInput(

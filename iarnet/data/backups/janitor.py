@@ -25,7 +25,7 @@ log = structlog.get_logger()
 
 @dataclass(kw_only=True)
 class BackupJanitor:
-    """Carries out what the store says is left to do. Every node that shares the store runs one."""
+    """Carries out what the store says is left to do."""
 
     store: Store
     targets: BackupTargets

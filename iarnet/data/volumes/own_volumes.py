@@ -106,8 +106,7 @@ class OwnVolumeKeeper:
 
     async def _is_reachable(self, provider_id: str) -> bool:
         states = await self.store.providers.list_states()
-        own = (s for s in states if not self.policy.shares_store or s.info.home == self.policy.node)
-        return any(state.info.id == provider_id and state.status != "unreachable" for state in own)
+        return any(state.info.id == provider_id and state.status != "unreachable" for state in states)
 
     async def _take_over(self, task: Task, volume: OwnVolumeLocation) -> bool:
         """Stop the instances that were given up and may still write to a volume. Return whether it exists."""

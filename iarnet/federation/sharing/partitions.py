@@ -105,7 +105,7 @@ class Partitions:
         self._partitions: dict[Scope, Partition] = {}
 
     def list_provider_ids(self) -> set[str]:
-        """Return the IDs of the attached providers. Other nodes that share the store have others."""
+        """Return the IDs of the attached providers."""
         return {each.info.id for each in self._providers.all()}
 
     def list_providers(self) -> list[ProviderInfo]:

@@ -22,7 +22,6 @@ _MAX_SUMMARY_LENGTH = 300
 # A node that has just restarted has no measurements yet, which must not resolve its alerts.
 _NO_DATA_GRACE_S = 120.0
 _SEEN_INTERVAL = timedelta(minutes=5)
-_ABANDONED_AFTER = 3 * _SEEN_INTERVAL
 
 _Key = tuple[str, AlertTarget]
 """The name of a rule, and a target."""
@@ -45,14 +44,12 @@ class Observation:
     Attributes:
         projects: The project of each existing application.
         events: The events since the previous evaluation, oldest first.
-        node: Set if other nodes share the store. The alerts of their hosts and peers are left to them.
     """
 
     time: datetime
     projects: Mapping[str, str] = field(default_factory=dict)
     samples: Sequence[Sample] = ()
     events: Sequence[AppEvent] = ()
-    node: str | None = None
 
 
 def evaluate_rules(rules: RuleSet, records: Sequence[AlertRecord], observation: Observation) -> list[AlertRecord]:
@@ -158,14 +155,14 @@ class _Evaluation:
 
     def _apply_absence(self, key: _Key) -> None:
         """Handle an open alert for which there is no sample."""
-        record, own_node = self._open[key], self._observation.node
+        record = self._open[key]
         rule = self._find_rule(record)
         assert rule, "obsolete alerts have been resolved"
         condition, age = rule.condition, self._now - record.seen_at
         if isinstance(condition, EventCondition):
             if condition.expiry_s and age.total_seconds() >= condition.expiry_s:
                 self._resolve(key, "It expired without a further event.")
-        elif not own_node or record.alert.target.node in ("", own_node) or age > _ABANDONED_AFTER:
+        else:
             self._clear(key, max(condition.keep_firing_s, _NO_DATA_GRACE_S), "It is no longer measured.")
 
     def _hold(self, rule: AlertRule, key: _Key, summary: str, for_s: float) -> None:

@@ -48,14 +48,12 @@ class Observer:
         *,
         measure_host: MeasureHost,
         list_controllers: Callable[[], Sequence[ControllerStatus]] = tuple,
-        shares_store: bool = False,
     ) -> None:
         self._store = store
         self._node = node
         self._clock = clock
         self._measure_host = measure_host
         self._list_controllers = list_controllers
-        self._shares_store = shares_store
         self._baselines: dict[str, tuple[datetime, _Baselines]] = {}
 
     async def observe(
@@ -87,8 +85,7 @@ class Observer:
             *(_sample_controller(each, self._node) for each in self._list_controllers()),
         ]
         projects = {name: app.project for name, app in apps.items()}
-        node = self._node if self._shares_store else None
-        return Observation(time=now, projects=projects, samples=samples, events=events, node=node)
+        return Observation(time=now, projects=projects, samples=samples, events=events)
 
     async def _read_apps(self) -> tuple[dict[str, App], set[str]]:
         """Return the applications, and the names of those whose instances may be stopped on purpose."""

@@ -43,7 +43,3 @@ class ProviderRepository(Protocol):
 
     async def list_states(self) -> list[ProviderState]:
         """Return the last observed state of every provider, sorted by ID. `reserved` is the ledger's current sum."""
-
-    async def claim_home(self, state: ProviderState) -> str:
-        """Claim a provider for the node in `state`, and return its owning node. The first claim wins."""
-        ...

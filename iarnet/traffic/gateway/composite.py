@@ -4,12 +4,11 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
-from iarnet.errors import GatewayError, ProviderUnavailable
+from iarnet.errors import GatewayError
 from iarnet.models.instance import Instance
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic, is_served_natively
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.runtime.controllers import Controller
 from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.combined_stats import combine_breakers, combine_loads, combine_traffic
@@ -150,9 +149,3 @@ def _merge(mappings: Iterable[Mapping[K, T]]) -> dict[K, T]:
 
 def _concatenate(lists: Iterable[Iterable[T]]) -> list[T]:
     return [item for items in lists for item in items]
-
-
-def create_refresh_controller(gateway: Gateway) -> Controller:
-    """Return the controller that applies the routes and weights which other processes write to the store."""
-    errors = (GatewayError, ProviderUnavailable)
-    return Controller("gateway-refresh", gateway.refresh, scope="process", interval_s=1.0, expected_errors=errors)

@@ -32,7 +32,7 @@ class Shop:
     clock: ManualClock
 
     def __post_init__(self) -> None:
-        policy = create_task_policy(TaskSettings(), node="node", owner="node", shares_store=False)
+        policy = create_task_policy(TaskSettings(), node="node", owner="node")
         self.tasks = TaskService(self.store, Mock(), Mock(), Mock(), Mock(), policy, self.clock, Mock())
         self.service = JobService(self.tasks)
         self.start = self.clock.now

@@ -1,13 +1,11 @@
 """Contract of the provider repository."""
 
-import asyncio
-
 import pytest
 
 from iarnet.errors import AlreadyExists
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.move import Move, MovePlan
-from iarnet.models.provider import ProviderRegistration, ProviderState
+from iarnet.models.provider import ProviderRegistration
 from iarnet.models.resources import Resources
 from iarnet.models.volume import VolumeRecord
 from iarnet.store.sql import SqlStore
@@ -35,18 +33,6 @@ async def test_keeps_most_recent_provider_state(store: SqlStore, clock: ManualCl
     await store.providers.save_state(newer)
     await store.providers.save_state(older)
     assert await store.providers.list_states() == [newer]
-
-
-async def test_first_node_to_claim_provider_owns_it(store: SqlStore, clock: ManualClock) -> None:
-    def state_with_home(home: str) -> ProviderState:
-        seen = provider_state(clock)
-        return seen.model_copy(update={"info": seen.info.model_copy(update={"home": home})})
-
-    homes = await asyncio.gather(*(store.providers.claim_home(state_with_home(f"node-{n}")) for n in range(8)))
-    assert len(set(homes)) == 1
-    assert await store.providers.claim_home(state_with_home("late")) == homes[0]
-    await store.providers.unregister("box")
-    assert await store.providers.claim_home(state_with_home("late")) == "late"
 
 
 async def test_retiring_waits_for_changes_and_leaves_nothing_under_the_old_id(

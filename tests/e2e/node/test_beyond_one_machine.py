@@ -4,6 +4,7 @@ import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import docker
 import httpx
@@ -12,7 +13,7 @@ import pytest
 from tests.e2e.node.test_crash import SLOW, containers, is_running, release_instance, wait_for_deployment
 from tests.support.node.busybox import SERVE, application, component, server, worker
 from tests.support.node.engine import list_engine_objects
-from tests.support.node.harness import until
+from tests.support.node.harness import NodeProcess, until
 from tests.support.node.topology import Api, Topology, Worker, run_processes, run_topology
 from tests.support.traffic.http_backend import run_backend
 from tests.support.users import bearer
@@ -50,7 +51,7 @@ def engine(docker_url: str) -> Iterator[docker.APIClient]:
 def test_resource_is_created_and_deleted_through_different_apis(cluster: Cluster) -> None:
     cluster.one.ok("resources", "create", "redis", "sessions")
     found = cluster.other.api("GET", "/api/v1/resources/sessions").json()
-    assert (found["status"], found["provider_id"]) == ("ready", f"docker-{cluster.host.name}")
+    assert (found["status"], found["provider_id"]) == ("ready", "local-docker")
     cluster.other.ok("resources", "rm", "sessions", "--yes", "--delete-data")
     assert cluster.one.api("GET", "/api/v1/resources/sessions").status_code == 404
     assert cluster.one.api("GET", "/api/v1/volumes?app=sessions").json()["volumes"] == []
@@ -61,11 +62,10 @@ def test_apis_share_state(cluster: Cluster, repositories: Path, docker_url: str)
     cluster.one.ok("deploy", source.url, "--name", "spread")
     assert httpx.get(cluster.other.address("spread")).text == "ok\n"
     [instance] = cluster.other.api("GET", "/api/v1/apps/spread/instances").json()["instances"]
-    assert instance["provider_id"] == f"docker-{cluster.host.name}"
-    text = cluster.one.api("GET", "/api/v1/apps/spread/logs").json()
-    assert (text["lines"][0]["text"], text["problems"]) == ("it serves", [])
-    [problem] = cluster.other.api("GET", "/api/v1/apps/spread/logs").json()["problems"]
-    assert instance["provider_id"] in problem["message"]
+    assert instance["provider_id"] == "local-docker"
+    for api in (cluster.one, cluster.other):
+        text = api.api("GET", "/api/v1/apps/spread/logs").json()
+        assert (text["lines"][0]["text"], text["problems"]) == ("it serves", [])
     cluster.other.ok("apps", "rm", "spread", "--yes")
     assert list_engine_objects(docker_url, "spread") == []
 
@@ -73,8 +73,6 @@ def test_apis_share_state(cluster: Cluster, repositories: Path, docker_url: str)
 def test_apis_share_the_service_registry(cluster: Cluster, repositories: Path) -> None:
     cluster.one.ok("deploy", application(repositories / "listed", server()).url, "--name", "listed")
     assert cluster.one.ok("services", "call", "listed.web").out == "ok\n"
-    # The other API cannot know that the worker's `localhost` is its own.
-    assert "cannot be called" in cluster.other.cli("services", "call", "listed.web").err
     cluster.one.ok("apps", "rm", "listed", "--yes")
     with run_backend() as backend:
         cluster.one.ok("services", "create", "shared", backend.url)
@@ -88,41 +86,29 @@ def test_apis_share_the_service_registry(cluster: Cluster, repositories: Path) -
         cluster.other.ok("services", "rm", "shared", "--yes")
 
 
-def test_both_workers_poll_the_task_queue(cluster: Cluster) -> None:
+def test_only_the_leader_polls_the_task_queue(cluster: Cluster) -> None:
     queue = json.loads(cluster.topology.cli("task-queue", "describe", "--task-queue", "iarnet", "--output", "json"))
-    pollers = {poller["identity"].split("@")[0] for poller in queue["pollers"]}
-    assert pollers == {cluster.host.name, cluster.runner.name}
+    assert cluster.host.process
+    pollers = {poller["identity"].rpartition("-")[0] for poller in queue["pollers"]}
+    assert pollers == {f"{cluster.host.name}@{cluster.host.process.pid}"}
 
 
-def test_registered_provider_has_one_home_node_and_every_api_can_query_it(cluster: Cluster, docker_url: str) -> None:
-    """The provider is added and removed through APIs that have no worker."""
-    same = {"id": "again", "name": "The engine again", "type": "docker", "url": docker_url}
-    added = cluster.other.api("POST", "/api/v1/providers", {**same, "config": {"gateway": "false"}})
-    assert added.status_code == 201, added.text
-
-    def taken() -> str:
-        found = cluster.one.api("GET", "/api/v1/providers/again")
-        return found.json()["info"]["home"] if found.is_success and found.json()["status"] == "active" else ""
-
-    assert until(taken, "a worker claims it") in {cluster.host.name, cluster.runner.name}
-
-    def attached() -> int:
-        logs = [process.log.read_text() for process in (cluster.host, cluster.runner)]
-        return sum(text.count('"event": "provider attached", "provider": "again"') for text in logs)
-
-    assert until(attached, "it is logged") == 1
-    for api in (cluster.one, cluster.other):
-        until(
-            lambda api=api: api.api("POST", "/api/v1/providers/again/test").json().get("reachable"), "it is reachable"
-        )
-    assert cluster.one.api("DELETE", "/api/v1/providers/again").status_code == 204
-
-    def let_go() -> bool:
-        logs = [process.log.read_text() for process in (cluster.host, cluster.runner)]
-        gone = cluster.other.api("GET", "/api/v1/providers/again").status_code == 404
-        return gone and any('"event": "provider removed", "provider": "again"' in text for text in logs)
-
-    until(let_go, "its worker detaches it")
+@pytest.mark.parametrize(
+    ("variable", "difference"),
+    [("IARNET_TEMPORAL__ADDRESS", "another Temporal server"), ("IARNET_SECRETS__KEY_FILE", "another encryption key")],
+)
+def test_process_with_other_servers_is_refused(
+    cluster: Cluster, tmp_path: Path, variable: str, difference: str
+) -> None:
+    section = variable.partition("__")[0]
+    settings = {key: value for key, value in cluster.topology.shared.items() if not key.startswith(section)}
+    stranger = NodeProcess(tmp_path, "none", extra=settings)
+    stranger.start()
+    try:
+        until(lambda: stranger.is_dead, "it is refused")
+        assert difference in " ".join(stranger.tail().split())
+    finally:
+        stranger.cleanup()
 
 
 def test_deployment_survives_loss_of_api_and_worker(
@@ -142,7 +128,7 @@ def test_deployment_survives_loss_of_api_and_worker(
     cluster.runner.up()
 
 
-def test_node_specific_work_resumes_when_the_node_returns(
+def test_deployment_resumes_when_the_leader_restarts(
     cluster: Cluster, repositories: Path, engine: docker.APIClient
 ) -> None:
     slow = component("web", SLOW, kind="web", ports="[8080]", publish="true")
@@ -152,21 +138,26 @@ def test_node_specific_work_resumes_when_the_node_returns(
     before = containers(engine, "patient")
     cluster.host.kill()
     release_instance(engine, "iarnet-patient-web-r1-0")
-    assert cluster.other.api("GET", "/api/v1/apps/patient").json()["status"] == "deploying"
     cluster.host.up()
+    until(lambda: cluster.other.is_responding, "the API finds the leader")
     assert wait_for_deployment(cluster.other, "patient")["status"] == "succeeded"
     after = containers(engine, "patient")
     assert {name: after[name] for name in before} == before, "no second container, none restarted"
 
 
-def test_unreachable_node_is_named_in_the_error(cluster: Cluster, repositories: Path) -> None:
-    source = application(repositories / "absent", worker("alone"))
-    cluster.other.ok("deploy", source.url, "--name", "absent")
+def test_local_engine_is_unreachable_until_its_process_leads_again(cluster: Cluster, repositories: Path) -> None:
+    def find_health() -> Any:
+        found = cluster.other.api("GET", "/api/v1/providers/local-docker")
+        return found.json()["health"] if found.is_success and found.json()["status"] == "unreachable" else None
+
+    cluster.other.ok("deploy", application(repositories / "absent", server()).url, "--name", "absent")
+    address = cluster.other.address("absent")
     cluster.host.kill()
-    done = cluster.other.cli("--json", "apps", "stop", "absent")
-    assert done.code != 0
-    failure = cluster.other.api("GET", "/api/v1/apps/absent").json()["deployment"]["failure"]
-    assert failure["code"] == "NodeUnreachable", failure
-    assert cluster.host.name in failure["message"], failure
+    assert "does not lead the node" in until(find_health, "the other worker takes over")["problem"]
+    assert cluster.topology.find_leader() == cluster.runner.name
+    assert httpx.get(address).text == "ok\n"
     cluster.host.up()
+    until(lambda: cluster.topology.find_leader() == cluster.host.name, "the lead returns to the engine")
+    until(lambda: cluster.other.is_responding and not find_health(), "the engine is reachable")
     cluster.other.ok("apps", "stop", "absent")
+    assert not cluster.runner.is_dead

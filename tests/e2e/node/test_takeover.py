@@ -116,7 +116,7 @@ def test_deployment_survives_the_loss_of_either_process(node: Node, repositories
     killed.kill()
     node.finish_deployment(survivor, app, uid)
     # This needs the commit that the former leader had fetched.
-    assert "second" in survivor.ok("--json", "deploy", app, "--no-fetch", "--dry-run").out
+    assert "second" in survivor.ok("--json", "plan", app, "--no-fetch").out
 
 
 def test_paused_leader_is_fenced(node: Node, repositories: Path) -> None:

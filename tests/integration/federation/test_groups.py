@@ -74,7 +74,7 @@ class Node:
 
     async def start(self, timing: GroupTiming = TIMING, leaderless_s: float = 600) -> None:
         """Start like a new process, with only the store."""
-        policy = create_task_policy(TaskSettings(), node=self.name, owner=self.name, shares_store=False)
+        policy = create_task_policy(TaskSettings(), node=self.name, owner=self.name)
         policy, reservations = replace(policy, leaderless_s=leaderless_s), PeerReservations(self.member.calls)
         self.dispatcher = TaskDispatcher(self.store, _IdleWorkflows(), reservations, policy, now)
         self.groups = GroupService(self.store, self.dispatcher, self, self, self._reconcile, clock=now, timing=timing)

@@ -4,14 +4,13 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from dataclasses import dataclass, replace
-from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
 from iarnet.config.tasks import TaskSettings
 from iarnet.errors import InsufficientCapacity, ProviderRefused, ProviderUnavailable
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.task import Task, TaskNotice, TaskSpec
 from iarnet.models.task_files import FileStorage
@@ -97,7 +96,7 @@ async def borrower(tmp_path: Path) -> AsyncIterator[Borrower]:
         await store.providers.save_state(
             ProviderState(info=provider.info, status="active", capacity=capacity, health=health, seen_at=clock())
         )
-        policy = create_task_policy(TaskSettings(), node="here", owner=BORROWER, shares_store=False)
+        policy = create_task_policy(TaskSettings(), node="here", owner=BORROWER)
         policy = replace(policy, files=FileStorage(tmp_path / "files", max_files=10))
         dispatcher = TaskDispatcher(store, _IdleWorkflows(), PeerReservations(pair.borrower.calls), policy, clock)
         (task,) = await store.tasks.submit(
@@ -107,20 +106,6 @@ async def borrower(tmp_path: Path) -> AsyncIterator[Borrower]:
             images = SingleImageSource("other", [])
             runner = TaskRunner(store, providers, images, secrets, dispatcher, janitor, policy, clock)
             yield Borrower(pair, engine, store, runner, task.id)
-
-
-async def test_provider_of_a_stopped_node_on_the_same_store_gets_no_task(borrower: Borrower) -> None:
-    store, (peer,) = borrower.store, await borrower.store.providers.list_states()
-    await store.providers.unregister(peer.info.id)
-    info = ProviderInfo(id="theirs", name="theirs", type="docker", home="there")
-    await store.providers.save_state(
-        peer.model_copy(update={"info": info, "seen_at": clock() - timedelta(minutes=2)})
-    )
-    policy = create_task_policy(TaskSettings(), node="here", owner=BORROWER, shares_store=True)
-    reservations = PeerReservations(borrower.pair.borrower.calls)
-    await TaskDispatcher(store, _IdleWorkflows(), reservations, policy, clock).dispatch()
-    (task,) = await store.tasks.list_tasks(["queued"])
-    assert "Node there has stopped reporting it" in task.message
 
 
 async def test_refused_task_waits_at_the_owner_without_asking_again(borrower: Borrower) -> None:

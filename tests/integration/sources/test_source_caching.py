@@ -10,7 +10,6 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
-from activities.node_selection import standalone_node_selector
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.service.local import BuiltInAnalyzer
 from iarnet.models.analysis import Analysis
@@ -70,7 +69,7 @@ async def test_reports_commit_as_analyzed_only_after_analysis(
 ) -> None:
     git = GitSource(url=repository.url)
     await store.apps.create(APP, git)
-    records = DeploymentRecordActivities(store, standalone_node_selector("here"), clock, fail_on_call)
+    records = DeploymentRecordActivities(store, "here", clock, fail_on_call)
     analysis = AnalysisActivities(store, BuiltInAnalyzer(sources, analyze))
     run, newest = ActivityEnvironment().run, AnalyzeRequest(app=APP)
     assert await run(records.get_analyzed_commit, newest) == ""
@@ -91,7 +90,7 @@ async def test_reanalyzes_result_of_older_analyzer(
     source = await sources.fetch(APP, git, await sources.resolve(git))
     await store.revisions.save_source(source)
     await store.revisions.save_analysis(APP, Analysis(tree=source.app_tree, analyzer_digest="older"))
-    records = DeploymentRecordActivities(store, standalone_node_selector("here"), clock, fail_on_call)
+    records = DeploymentRecordActivities(store, "here", clock, fail_on_call)
     run, newest = ActivityEnvironment().run, AnalyzeRequest(app=APP)
     assert await run(records.get_analyzed_commit, newest) == ""
     result = await run(AnalysisActivities(store, BuiltInAnalyzer(sources, analyze)).analyze_source, newest)

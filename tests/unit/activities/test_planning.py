@@ -12,7 +12,6 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
-from activities.node_selection import multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
@@ -98,9 +97,7 @@ class PlanningHarness:
         )
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
-        self.records = DeploymentRecordActivities(
-            store, standalone_node_selector(OWNER), clock, unexpected_domain_removal
-        )
+        self.records = DeploymentRecordActivities(store, OWNER, clock, unexpected_domain_removal)
         self.run = ActivityEnvironment().run
 
     async def set_provider_status(self, **statuses: ProviderStatus) -> None:
@@ -401,19 +398,6 @@ async def test_interrupted_stop_or_delete_is_not_healed(
     assert all("iarnet apps rm shop" in event.message for event in events)
 
 
-async def test_selects_node_where_app_last_ran(harness: PlanningHarness, tmp_path: Path) -> None:
-    """With a shared store, the result does not depend on which node starts the change."""
-    await harness.set_provider_status(one="active")
-    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
-    await harness.deploy(ChangeRequest(app="shop"))
-    harness.providers["two"] = MemoryProvider("two", home="another")
-    await harness.set_provider_status(two="active")
-    select_node = multi_node_selector("another", harness.store, clock)
-    assert (await select_node("shop"), await select_node("")) == (OWNER, "another")
-    await harness.store.instances.delete("iarnet-shop-web-r1-0")
-    assert await select_node("shop") == OWNER
-
-
 async def test_selects_providers_before_first_deployment(harness: PlanningHarness, tmp_path: Path) -> None:
     await harness.set_provider_status(one="active")
     await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
@@ -432,7 +416,7 @@ async def test_result_notes_gateway_bind_errors(harness: PlanningHarness) -> Non
     await harness.store.apps.create("shop", GitSource(url="https://example.org/shop.git"))
     records = DeploymentRecordActivities(
         harness.store,
-        standalone_node_selector(OWNER),
+        OWNER,
         clock,
         unexpected_domain_removal,
         GatewayWithBindError(),

@@ -39,15 +39,15 @@ def accepting(app: FastAPI, api_context: ApiContext) -> ApiContext:
 
 
 def test_amounts_are_in_cores_and_gibibytes() -> None:
-    resource = describe_resource(STATE, None, NOW, NOW).model_dump()
+    resource = describe_resource(STATE, None, NOW).model_dump()
     assert resource["cpu"] == {"total": 4, "used": 1.5, "available": 2.5}
     assert resource["memory"] == {"total": 8, "used": 1, "available": 7}
-    assert (resource["gpu"], resource["createdAt"], resource["lastUpdated"]) == (None, NOW, NOW)
+    assert (resource["gpu"], resource["createdAt"], resource["lastUpdated"]) == (None, NOW)
 
 
 def test_used_never_exceeds_the_total() -> None:
     busy = STATE.model_copy(update={"capacity": Capacity(total=USED, used=TOTAL, available=Resources())})
-    assert describe_resource(busy, None, NOW, NOW).cpu.used == 1.5
+    assert describe_resource(busy, None, NOW).cpu.used == 1.5
 
 
 @pytest.mark.parametrize(
@@ -57,12 +57,11 @@ def test_used_never_exceeds_the_total() -> None:
         (DOWN, "disconnected"),
         (DOWN | {"capacity": UNMEASURED}, "error"),
         ({"health": ProviderHealth(reachable=True, problem="too old")}, "error"),
-        ({"seen_at": NOW - timedelta(days=1)}, "disconnected"),
         ({"seen_at": NOW - timedelta(days=1), "is_advertised": True}, "connected"),
     ],
 )
 def test_every_status_but_connected_has_a_reason(changes: dict[str, Any], status: str) -> None:
-    resource = describe_resource(STATE.model_copy(update=changes), None, NOW, NOW)
+    resource = describe_resource(STATE.model_copy(update=changes), None, NOW)
     assert (resource.status, bool(resource.problem)) == (status, status != "connected")
 
 

@@ -43,7 +43,7 @@ class Timeline:
         self.queue: list[Notification] = []
         self.projects = {"shop": "a", "blog": "b"}
 
-    def at(self, seconds: float, *samples: Sample, events: Sequence[str] = (), node: str | None = None) -> list[str]:
+    def at(self, seconds: float, *samples: Sample, events: Sequence[str] = ()) -> list[str]:
         """Evaluate, and return the new notifications. An event is `KIND APP [COMPONENT [JOB]]`."""
         now = START + timedelta(seconds=seconds)
         fields = ([*each.split(), "", "", ""][:4] for each in events)
@@ -51,7 +51,7 @@ class Timeline:
             AppEvent(id=n, time=now, message="text", kind=kind, app=app, component=component, data={"job": job})
             for n, (kind, app, component, job) in enumerate(fields, int(seconds))
         ]
-        observation = Observation(time=now, projects=self.projects, samples=samples, events=parsed, node=node)
+        observation = Observation(time=now, projects=self.projects, samples=samples, events=parsed)
         receivers = [ReceiverRecord(self.receiver, DeliveryStatus(), 0, 0, 0)]
         records = evaluate_rules(self.rules, self.records, observation)
         records, notifications = plan_notifications(records, receivers, self.silences, now)
@@ -147,13 +147,6 @@ def test_silence_holds_back_alerts_but_not_their_resolutions() -> None:
     assert timeline.at(10, down(1)) == ["firing component-down"]
     timeline.silences, timeline.projects = silences, {}
     assert timeline.at(20) == ["resolved component-down"]
-
-
-def test_alert_of_another_node_is_left_to_it_until_it_is_gone() -> None:
-    timeline, full = Timeline(project=None), Sample("disk_percent", DISK, 99)
-    assert timeline.at(0, full, node="one") + timeline.at(300, full, node="one") == ["firing disk-filling"]
-    assert [timeline.at(seconds, node="two") for seconds in (310, 1000, 1201)] == [[], [], []]
-    assert timeline.at(1321, node="two") == ["resolved disk-filling"]
 
 
 def test_group_has_one_application_and_one_state() -> None:
