@@ -5,7 +5,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ from tests.support import postgres
 from tests.support.node.busybox import application, component, worker
 from tests.support.node.harness import until
 from tests.support.node.kubernetes_node import CONTROLLERS, get_when_routed, list_objects
+from tests.support.node.threaded_relay import ThreadedRelay, run_relay
 from tests.support.node.topology import FullProcess, Topology, run_processes, run_topology
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
@@ -35,6 +36,7 @@ class Node:
     cluster: KubernetesCluster
     processes: tuple[FullProcess, FullProcess]
     user_token: str
+    database_links: dict[str, ThreadedRelay]
 
     def wait_for_roles(self) -> tuple[FullProcess, FullProcess]:
         """Return the leader and the follower, once the leader's API answers."""
@@ -89,11 +91,16 @@ def running(
             "IARNET_BUILDS__REGISTRY": cluster.registry,
         }
         one, other = topology.full("one", **settings), topology.full("other", **settings)
-        with run_processes(docker_url, one, other):
+        database, links = httpx.URL(topology.shared["IARNET_DATABASE_URL"]), {}
+        with ExitStack() as stack:
+            for process in (one, other):
+                links[process.name] = stack.enter_context(run_relay(f"{database.host}:{database.port}"))
+                process.extra["IARNET_DATABASE_URL"] = str(database.copy_with(port=links[process.name].port))
+            stack.enter_context(run_processes(docker_url, one, other))
             cluster.delete_later("namespace", f"--selector={OWNER_LABEL}={one.owner}")
             other.owner = one.owner
             token = add_user_over_http(one.url, one.token, "ada", "viewer", "vision")
-            yield Node(topology, cluster, (one, other), token)
+            yield Node(topology, cluster, (one, other), token, links)
 
 
 @pytest.fixture
@@ -150,14 +157,38 @@ def test_paused_leader_is_fenced(node: Node, repositories: Path) -> None:
     node.assert_access_is_intact(leader)
 
 
+def test_leader_without_the_database_yields_to_its_successor(node: Node, repositories: Path) -> None:
+    """It still reaches Temporal and the cluster."""
+    leader, follower = node.wait_for_roles()
+    uid = node.begin_deployment(leader, repositories / "cut-off")
+    followed = leader.log.read_text().count('"leads": false')
+    node.database_links[leader.name].cut()
+    try:
+        node.finish_deployment(follower, "cut-off", uid)
+        until(lambda: leader.log.read_text().count('"leads": false') > followed, "it follows")
+    finally:
+        node.database_links[leader.name].restore()
+    until(lambda: leader.is_responding, "it forwards requests")
+    assert node.topology.find_leader() == follower.name
+
+
 def test_restart_of_postgresql_ends_no_controller(node: Node, repositories: Path) -> None:
     leader, follower = node.wait_for_roles()
     uid = node.begin_deployment(leader, repositories / "outage")
     lease, controllers = node.topology.query("SELECT holder, epoch FROM leader_lease"), list_controllers(leader)
-    server = SupervisedServer(httpx.URL(node.topology.shared["IARNET_DATABASE_URL"]).port or 0)
+    port = httpx.URL(node.topology.shared["IARNET_DATABASE_URL"]).port or 0
+    server = SupervisedServer(port)
+    for link in node.database_links.values():  # a relay keeps a connection open if its server refuses it
+        link.cut()
     server.kill()
     time.sleep(LEASE_DURATION_S + 2)  # the length of the outage
     server.start()
+    until(
+        lambda: not subprocess.call([postgres.BIN / "pg_isready", "-qh", "127.0.0.1", f"-p{port}"]),
+        "PostgreSQL accepts connections",
+    )
+    for link in node.database_links.values():
+        link.restore()
     try:
         until(lambda: leader.is_responding, "the leader answers", 120)
         node.finish_deployment(leader, "outage", uid)
