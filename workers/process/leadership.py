@@ -26,6 +26,7 @@ _STORE_TIMEOUT_S = 4.0
 _PREFERENCE_WAIT_S = 4.0
 """How long a free lease is left to a better candidate."""
 _FAILURE_PENALTY_S = 60.0
+_SHUTDOWN_TIMEOUT_S = 30.0
 _FORGET_AFTER = timedelta(hours=1)
 
 log = structlog.get_logger()
@@ -37,7 +38,7 @@ class Term:
 
     Attributes:
         has_local_engine: Whether `local-docker` is, or may become, the engine of this process.
-        is_takeover: The lease was taken from another process, which may have been paused or cut off.
+        is_takeover: The former leader did not release the lease, so its connections may still be open.
         ended: Set when the process must stop leading. The fence stays open during a clean handover.
     """
 
@@ -78,6 +79,7 @@ class Leadership:
         self._silences = _Silences()
         self._disconnected: set[tuple[str, datetime]] = set()
         self._free_since = math.inf
+        self._ending_since = math.inf
         self._penalty_until = 0.0
         self.is_stopping = False
         self._changed = asyncio.Event()
@@ -88,7 +90,13 @@ class Leadership:
         """Take part in the election during the block. A lease that is available at once is held on entry."""
         await self._send_heartbeat()
         heartbeat = Controller(
-            "heartbeat", self._tick, scope="process", interval_s=HEARTBEAT_INTERVAL_S, keeps_real_time=True
+            "heartbeat",
+            self._tick,
+            scope="process",
+            interval_s=HEARTBEAT_INTERVAL_S,
+            keeps_real_time=True,
+            # No backoff: after an outage, the leader must renew its lease before the others give it up.
+            expected_errors=(Exception,),
         )
         try:
             async with ControllerRunner().run(*([heartbeat] if self.is_shared else [])):
@@ -133,7 +141,7 @@ class Leadership:
     async def resign(self, *, has_failed: bool = False) -> None:
         """Release the lease after its term has been shut down. After a failure, other candidates are preferred."""
         async with self._lock:
-            term, self.term = self.term, None
+            term, self.term, self._ending_since = self.term, None, math.inf
             if has_failed:
                 self._penalty_until = loop_time() + _FAILURE_PENALTY_S
             if term:
@@ -150,7 +158,7 @@ class Leadership:
         try:
             async with asyncio.timeout(_STORE_TIMEOUT_S):
                 await self._send_heartbeat()
-        except (StoreUnavailable, TimeoutError) as error:
+        except Exception as error:
             # The others may have been unable to send theirs too.
             self._silences = _Silences()
             if self.term and self.term.ended.is_set():
@@ -162,12 +170,15 @@ class Leadership:
     async def _send_heartbeat(self) -> None:
         async with self._lock:
             is_candidate = self.process.role != "api" and not self.is_stopping
-            self.publish(is_candidate=is_candidate and loop_time() >= self._penalty_until)
+            is_ending = self.term is not None and self.term.ended.is_set()
+            self.publish(is_candidate=is_candidate and not is_ending and loop_time() >= self._penalty_until)
             sent_at = read_uptime()
             self.table = await self._processes.heartbeat(self.process)
             self._silences.observe(self.table)
             if self.term:
                 self._review_term(self.term, sent_at)
+            if self.term and loop_time() - self._ending_since > _SHUTDOWN_TIMEOUT_S:
+                await self._abandon(self.term)
             await self._clean_up_lost_processes()
             if is_candidate and not self.term:
                 await self._campaign()
@@ -178,6 +189,7 @@ class Leadership:
             return
         term.fence.extend(renewed_at + _RENEW_DEADLINE_S)
         if term.ended.is_set():
+            self._ending_since = min(self._ending_since, loop_time())
             return
         better = self.find_better_candidate()
         if better and self._has_node_engine(better) and not self._has_node_engine(self.process):
@@ -186,6 +198,14 @@ class Leadership:
         elif term.has_local_engine != self._may_use_engine():
             log.info("restarting as the leader, because the local engine has changed")
             self.hand_over()
+
+    async def _abandon(self, term: Term) -> None:
+        """Give up the lease of a term whose shutdown hangs, so that another process can lead."""
+        term.fence.close()
+        self._penalty_until = loop_time() + _FAILURE_PENALTY_S
+        if self.table.lease.holder == self.process.id:
+            log.warning("the leader's shutdown takes too long; releasing the lease")
+            await self._processes.release(term.fence.epoch)
 
     async def _clean_up_lost_processes(self) -> None:
         for other in (each for each in self.table.processes if each.id != self.process.id):
@@ -220,7 +240,7 @@ class Leadership:
                 each.model_copy(update={"is_leader": each.id == lease.holder}) for each in seen.processes
             )
             self.table, self._free_since = seen.model_copy(update={"lease": lease, "processes": processes}), math.inf
-            self.term = Term(fence, self._may_use_engine(), is_takeover=is_other)
+            self.term = Term(fence, self._may_use_engine(), is_takeover=leader is not None)
             self._changed.set()
 
     def _may_use_engine(self) -> bool:

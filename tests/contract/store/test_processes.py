@@ -45,7 +45,6 @@ def short_lease(monkeypatch: pytest.MonkeyPatch) -> None:
     """The lease lasts for at least ten heartbeats, however slow the machine is."""
     monkeypatch.setattr(leadership, "HEARTBEAT_INTERVAL_S", 0.01)
     monkeypatch.setattr(leadership, "LEASE_DURATION_S", 0.2)
-    monkeypatch.setattr("iarnet.runtime.controllers._MAX_RETRY_S", 0.01)
 
 
 def describe(id: str, **fields: Any) -> NodeProcess:
@@ -167,3 +166,15 @@ async def test_lead_returns_to_the_process_with_the_local_engine(url: str, store
             assert regained.has_local_engine
             assert not regained.is_takeover
             assert not other.term
+
+
+@on_postgresql
+async def test_shutdown_that_hangs_does_not_keep_the_lease(
+    url: str, store: SqlStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(leadership, "_SHUTDOWN_TIMEOUT_S", 0.05)
+    async with join(url, "a") as (first, _), join(url, "b") as (second, _):
+        first.hand_over()
+        assert await second.wait_for_term()
+        assert first.term
+        assert first.term.fence.is_closed
