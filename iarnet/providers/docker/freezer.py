@@ -63,7 +63,8 @@ class ContainerFreezer:
                 return is_paused
             if is_paused:
                 with suppress(NotFound):
-                    await self._engine.call(lambda c: c.unpause(id))
+                    # Not `call`, which would keep the application frozen while the leader cannot renew its lease.
+                    await self._engine.query(lambda c: c.unpause(id))
             if timer := self._timers.pop(id, None):
                 timer.cancel()
             return is_paused
