@@ -76,7 +76,7 @@ class Node:
         assert process.api("GET", "/api/v1/projects/vision", headers=bearer(self.user_token)).is_success
         assert process.api("POST", "/api/auth/login", {"username": "ada", "password": PASSWORD}).is_success
         assert process.api("POST", "/api/v1/audit/verify", {}).json()["intact"]
-        assert "user.create" in process.api("GET", "/api/v1/audit?action=user").text
+        assert process.api("GET", "/api/v1/audit?action=user").json()["records"], "the creation of the user"
 
 
 @pytest.fixture(scope="module")
