@@ -321,7 +321,16 @@ def _create_network(
     for domain in domains:
         for register in domain.peer_methods:
             register(node.network.methods)
-    return open_network(node.settings, node.store, servers, node.clock, node.network, node.peer_providers.refresh)
+    return open_network(
+        node.settings,
+        node.store,
+        servers,
+        node.clock,
+        node.network,
+        node.peer_providers.refresh,
+        identity=node.identity,
+        fence=node.term.fence,
+    )
 
 
 async def _serve_api(stack: AsyncExitStack, settings: Settings, server: AbstractAsyncContextManager[str]) -> str:

@@ -1,9 +1,10 @@
 """Routes that manage this node's membership in a network. Other nodes use the join listener instead."""
 
+from collections.abc import AsyncIterator
 from datetime import timedelta
 from typing import Annotated
 
-from fastapi import APIRouter, Depends
+from fastapi import APIRouter, Depends, Request
 from pydantic import Field
 
 from api.context import require_leader
@@ -111,7 +112,16 @@ async def get_membership(context: ContextDep) -> Membership:
     return require_leader(context.membership)
 
 
-MembershipDep = Annotated[Membership, Depends(get_membership)]
+async def _save_changes(
+    request: Request, membership: Annotated[Membership, Depends(get_membership)]
+) -> AsyncIterator[Membership]:
+    """Save a change in the store before the response, so that a takeover cannot undo it."""
+    yield membership
+    if request.method != "GET":
+        await membership.save()
+
+
+MembershipDep = Annotated[Membership, Depends(_save_changes, scope="function")]
 
 
 @router.get(

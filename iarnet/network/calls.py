@@ -4,8 +4,9 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
-from iarnet.errors import NodeUnreachable
+from iarnet.errors import NodeUnreachable, StoreUnavailable
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls, PeerStream
+from iarnet.runtime.fence import confirm_leadership
 
 _STARTUP_TIMEOUT_S = 10.0
 
@@ -52,6 +53,12 @@ class NodePeerCalls:
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 await self._is_started.wait()
+        try:
+            async with asyncio.timeout(timeout_s):
+                await confirm_leadership()
+        except TimeoutError:
+            message = f"Cannot call the node {node_id}: this process cannot confirm that it leads its node."
+            raise StoreUnavailable(message, where="database_url", hint="Check that the database answers.") from None
         if self._client is None:
             message = f"Cannot call the node {node_id}: this node is not connected to a network."
             raise NodeUnreachable(message, where=node_id, hint="See `iarnet network show`.")

@@ -11,7 +11,7 @@ from typing import Any
 
 import structlog
 
-from iarnet.errors import Conflict, IarnetError, NodeUnreachable, NotFound
+from iarnet.errors import Conflict, IarnetError, NodeUnreachable, NotFound, StoreUnavailable
 from iarnet.models.gossip import Preset
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
@@ -40,8 +40,10 @@ log = structlog.get_logger()
 class GossipEngine:
     """The implementation of `GossipService`. Use it from one event loop. `clock` returns the wall-clock time.
 
+    `is_leader` is that of `Publisher`. An engine that has yielded has a `StoreUnavailable` as its `refusal`.
+
     Attributes:
-        refusal: Set for good once this process has turned out to be a clone. It then has no links.
+        refusal: Set for good once this process has turned out to be a clone, or has yielded. It then has no links.
         on_refusal: Called when that happens.
     """
 
@@ -52,6 +54,7 @@ class GossipEngine:
         sink: PeerSink,
         preset: Preset,
         clock: Callable[[], datetime],
+        is_leader: Callable[[], bool] = lambda: True,
     ) -> None:
         self.refusal: IarnetError | None = None
         self.on_refusal: Callable[[], None] = lambda: None
@@ -63,6 +66,7 @@ class GossipEngine:
         # Nonces must be unpredictable, or a member could collect answers to future probes.
         self._gate = GossipGate(credentials, preset, SystemRandom(), now=0.0, wall_offset_s=clock().timestamp())
         self._core = self._gate.core
+        self._core.publisher.is_leader = is_leader
         self._view = PeerView(self._gate)
         self._links: dict[int, Link] = {}
         self._link_numbers = itertools.count(1)
@@ -207,6 +211,9 @@ class GossipEngine:
                 case ProbeResult(nonce, rtt_s) if nonce in self._pings and not self._pings[nonce].done():
                     self._pings[nonce].set_result(rtt_s)
         publisher = self._core.publisher
+        if publisher.has_yielded and not self.refusal:
+            self.refusal = StoreUnavailable("Another process speaks for this node.", where="leader's lease")
+            self.on_refusal()
         if publisher.is_refused and publisher.clone and not self.refusal:
             self.refusal = _create_clone_error(publisher.clone.info)
             self.on_refusal()

@@ -2,7 +2,7 @@
 
 from datetime import datetime
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, select, update
 
 from iarnet.store.database import Database
 from iarnet.store.statements import insert_if_absent
@@ -24,6 +24,15 @@ class SqlInstallationRepository:
         if stored is not None:
             return stored
         return await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
+
+    async def get_identity(self) -> bytes | None:
+        """Read the column `sealed_identity`."""
+        return await self._database.read(lambda connection: connection.scalar(select(installation.c.sealed_identity)))
+
+    async def put_identity(self, sealed: bytes) -> None:
+        """Update the column `sealed_identity`."""
+        statement = update(installation).values(sealed_identity=sealed)
+        await self._database.write_durable(lambda connection: connection.execute(statement).rowcount)
 
     async def get_restore_time(self) -> datetime | None:
         """Read the time that `mark_restored` has stored."""

@@ -2,7 +2,7 @@
 
 from sqlalchemy import Connection, inspect, text
 
-HEAD_REVISION = "0164_from_0163"
+HEAD_REVISION = "0165_from_0164"
 """The newest revision in `migrations/versions`."""
 
 _ADVISORY_LOCK_KEY = 0x1A12_4E7  # arbitrary, but must be the same in every version

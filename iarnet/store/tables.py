@@ -757,6 +757,7 @@ installation = Table(
     Column("only", Integer, primary_key=True, autoincrement=False),
     Column("owner", Text, nullable=False),
     Column("restored_at", UtcDateTime),
+    Column("sealed_identity", LargeBinary),
 )
 
 node_processes = Table(

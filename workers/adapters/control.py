@@ -70,7 +70,7 @@ class NodeControl:
             local.sources,
             local.resource_catalog,
         )
-        self.exchange = RecordExchange(context, publishes=not local.settings.shares_store)
+        self.exchange = RecordExchange(context)
         self.adoption = AdoptionService(context, self.exchange, node=node, owner=local.owner)
         self.standby = StandbyService(context, self.exchange, self.adoption)
         self.forwarding = ApiForwarding(sharing.controllers, network.calls, network, node)

@@ -35,6 +35,7 @@ from workers.adapters.builds import create_builder_pool
 from workers.adapters.certificate_issuers import CertificateIssuers
 from workers.adapters.gateways import NodeGateways, open_local_gateway, replace_local_envoy
 from workers.adapters.host_providers import LOCAL_MACHINE
+from workers.adapters.identity import NodeIdentity
 from workers.adapters.kubernetes import NodeClusters
 from workers.adapters.network_handle import NetworkHandle
 from workers.adapters.process import ProcessAdapters
@@ -63,6 +64,7 @@ class LocalAdapters:
     token: str = field(repr=False)
     store: SqlStore
     secrets: EncryptedSecretStore
+    identity: NodeIdentity
     audit: AuditLog
     rate_limiter: RateLimiter
     log: LogBuffer
@@ -89,6 +91,8 @@ async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, t
     owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
     secrets = EncryptedSecretStore(store.secrets, secrets_key, store.secret_usage)
     await secrets.check()
+    identity = NodeIdentity(settings.data_dir, store.installation, secrets)
+    await identity.load()
     log_buffer = LogBuffer()
     logging.configure_logging(settings.logging, secrets.redact, token, log_buffer)
     audit = AuditLog(store.audit, clock, secrets_key=secrets_key, token=token)
@@ -118,6 +122,7 @@ async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, t
         is_revoked=network.is_revoked,
         relays=relays,
         process_host=parse_address(process.internal.address).host if process.internal else "",
+        save_keys=identity.save,
         serves_domains=settings.gateway.enabled,
     )
     remote_gateways = RemoteGateways(settings, store, secrets, gateways, clock, mesh)
@@ -136,6 +141,7 @@ async def open_local_adapters(stack: AsyncExitStack, process: ProcessAdapters, t
         token=token,
         store=store,
         secrets=secrets,
+        identity=identity,
         audit=audit,
         rate_limiter=RateLimiter.from_settings(settings.rate_limits, clock),
         log=log_buffer,

@@ -1,7 +1,7 @@
 """Runs the node's membership in a network."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from datetime import datetime
 
@@ -20,7 +20,10 @@ log = structlog.get_logger()
 
 @asynccontextmanager
 async def open_membership(
-    settings: Settings, clock: Callable[[], datetime], events: EventRepository | None = None
+    settings: Settings,
+    clock: Callable[[], datetime],
+    events: EventRepository | None = None,
+    save: Callable[[], Awaitable[None]] | None = None,
 ) -> AsyncIterator[Membership]:
     """Load the node's identity, and run its join listener, zero-touch join and renewals during the block.
 
@@ -32,7 +35,7 @@ async def open_membership(
     writes: set[asyncio.Task[None]] = set()
 
     def record_event(kind: str, message: str, actor: str) -> None:
-        # In the background, because joining and renewing must work while the database is down.
+        # In the background, because renewing must work while the database is down.
         if events is not None:
             data = {"node": settings.node_name}
             event = AppEvent(time=clock(), app="", kind=kind, actor=actor, message=message, data=data)
@@ -47,6 +50,7 @@ async def open_membership(
         listen_host=peer_host or "0.0.0.0",
         clock=clock,
         on_event=record_event,
+        save=save,
     )
     task = asyncio.create_task(membership.run())
     try:

@@ -24,7 +24,9 @@ from iarnet.network.description import check_node_id, describe_node, get_update_
 from iarnet.network.discovery import check_static_addresses, run_discovery
 from iarnet.network.membership.service import Membership
 from iarnet.network.peer_sink import open_peer_sink
+from iarnet.runtime.fence import Fence
 from iarnet.store.base import Store
+from workers.adapters.identity import NodeIdentity
 from workers.adapters.membership import open_membership
 from workers.adapters.network_handle import NetworkHandle
 from workers.process.grpc_server import GrpcServers, run_in_background
@@ -47,6 +49,9 @@ async def open_network(
     clock: Callable[[], datetime],
     handle: NetworkHandle,
     on_membership_change: Callable[[], Awaitable[None]],
+    *,
+    identity: NodeIdentity,
+    fence: Fence,
 ) -> AsyncIterator[None]:
     """Run the node's network in the background during the block, and announce its departure at the end.
 
@@ -58,10 +63,10 @@ async def open_network(
     check_static_addresses(settings)
     async with AsyncExitStack() as stack:
         sink = await stack.enter_async_context(open_peer_sink(store.peers, settings.node_name))
-        membership = await stack.enter_async_context(open_membership(settings, clock, store.events))
+        membership = await stack.enter_async_context(open_membership(settings, clock, store.events, identity.save))
         check_node_id(settings, membership.node_id)
         service = membership.hooks = NetworkService(
-            settings, store, sink, membership, servers, clock, handle, on_membership_change
+            settings, store, sink, membership, servers, clock, handle, on_membership_change, fence
         )
         if settings.analysis_address:
             await stack.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
@@ -89,10 +94,12 @@ class NetworkService:
         clock: Callable[[], datetime],
         handle: NetworkHandle,
         on_membership_change: Callable[[], Awaitable[None]],
+        fence: Fence,
     ) -> None:
         self.membership = membership
         self.advertised_address = ""
         self._on_membership_change = on_membership_change
+        self._fence = fence
         self._settings = settings
         self._store = store
         self._sink = sink
@@ -118,11 +125,17 @@ class NetworkService:
         """Run the mode that fits the membership until cancelled. A mode that fails is restarted."""
         await asyncio.to_thread(_import_modes)
         self._credentials = self.membership.credentials
-        while True:
+        while not self._fence.is_closed:
             try:
-                if refusal := await self._run_mode(self.membership.credentials):
+                await self._fence.confirm()
+                refusal = await self._run_mode(self.membership.credentials)
+                if isinstance(refusal, StoreUnavailable):
+                    log.warning("another process speaks for the node; disconnected until the lease is renewed")
+                elif refusal:
                     await self._stay_disconnected(refusal)
             except Exception as error:
+                if self._fence.is_closed:
+                    return
                 log.exception("network service failed; restarting it")
                 message = f"The network service failed and is restarting: {error!r}"
                 self._problems["mode"] = IarnetError(message, where="network", hint="See the node's log.")
@@ -183,12 +196,12 @@ class NetworkService:
         await self._member_mode.probe_address(address)
 
     async def announce_departure(self) -> None:
-        """Tell the other members that this node stops on purpose."""
-        if self._member_mode:
+        """Tell the other members that this node stops on purpose, unless it may have another leader."""
+        if self._member_mode and self._fence.is_current:
             await self._member_mode.engine.leave()
 
     async def _run_mode(self, credentials: NodeCredentials | None) -> IarnetError | None:
-        """Run one mode until the node joins or leaves a network. If it is refused as a clone, return the error."""
+        """Run one mode until the node joins or leaves a network. If gossip ends with a refusal, return that."""
         known_addresses = await self._prepare_peer_table(credentials)
         mode = self._create_mode(credentials, await self.describe_node())
         try:
@@ -256,6 +269,7 @@ class NetworkService:
             credentials,
             self._methods,
             lambda: self.membership.allow_remote_access,
+            lambda: self._fence.is_current,
         )
         self._member_mode.engine.on_refusal = self._needs_refresh.set
         return self._member_mode

@@ -89,13 +89,14 @@ class MemberMode:
         credentials: NodeCredentials,
         methods: PeerMethods | None = None,
         allows_remote_access: Callable[[], bool] = lambda: True,
+        is_leader: Callable[[], bool] = lambda: True,
     ) -> None:
         self._info = info
         self._clock = clock
         self._credentials = credentials
         self._timeout_s = settings.gossip.timeout_s
         self._dialer = GrpcDialer(credentials, clock, self._timeout_s)
-        self.engine = GossipEngine(credentials, self._dialer, sink, settings.gossip.to_preset(), clock)
+        self.engine = GossipEngine(credentials, self._dialer, sink, settings.gossip.to_preset(), clock, is_leader)
         self._relay = Relay(credentials, self.engine.locate_member, self._timeout_s)
         self._dialer.on_callback = self._relay.answer_callback
         self._pool = ConnectionPool(credentials, self._relay.list_routes, self._timeout_s)

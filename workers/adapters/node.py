@@ -114,7 +114,7 @@ async def open_node_adapters(
     stack.push_async_callback(tasks.janitor.aclose)
     notify_group = partial(notify_group_workflow, client, node)
     groups = GroupService(
-        store, tasks.dispatcher, network.calls, network, notify_group, clock=clock, shares_store=settings.shares_store
+        store, tasks.dispatcher, network.calls, network, notify_group, clock=clock
     )
     await groups.table.load()
 

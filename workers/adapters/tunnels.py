@@ -32,6 +32,7 @@ def create_tunnel_host(
         is_revoked=lambda node_id: mesh is not None and mesh.is_revoked(node_id),
         on_close=relays.release if relays else lambda: None,
         port=settings.gateway.tunnel_port,
+        save_key=mesh.save_keys if mesh else None,
     )
 
 

@@ -29,7 +29,6 @@ WORK_DIR_PREFIX = ".node-backup-"
 """Starts the name of the temporary directory that a backup or a restore has in the data directory."""
 
 _MANIFEST, _STORE, _KEY = "manifest.json", "iarnet.db", "secrets.key"
-_NETWORK_FILES = ("network/node.key", "network/membership.json")
 _TASK_FILES = "task-files"
 _CHUNK_BYTES = 1 << 18
 
@@ -181,8 +180,7 @@ def _restore_task_files(archive: tarfile.TarFile, directory: Path, undo: ExitSta
 
 def _locate_keys(settings: Settings) -> dict[str, Path]:
     """Return the path of each key file by its name in the archive."""
-    network = {name: settings.data_dir / name for name in _NETWORK_FILES}
-    return {_KEY: settings.secrets.key_file, "token": settings.token_file, **network}
+    return {_KEY: settings.secrets.key_file, "token": settings.token_file}
 
 
 async def _find_owner(url: str) -> str | None:

@@ -471,9 +471,6 @@ class AdoptionService:
                 hint="Use the node that created the network, "
                 "or one that joined with `iarnet network tokens create --admin`.",
             )
-        if not self._exchange.publishes:
-            message = f"Node {self._node} shares its database with other nodes, so it cannot adopt applications."
-            raise Conflict(message, where=self._node, hint="Use an admin node with a database of its own.")
         return credentials
 
 

@@ -67,14 +67,10 @@ class _Publication:
 
 
 class RecordExchange:
-    """Sends the records of this node's applications to their owners and the admin nodes, and answers others'.
+    """Sends the records of this node's applications to their owners and the admin nodes, and answers others'."""
 
-    Without `publishes`, as on a node that shares its store, the node only answers.
-    """
-
-    def __init__(self, context: ControlContext, *, publishes: bool) -> None:
+    def __init__(self, context: ControlContext) -> None:
         self._context = context
-        self.publishes = publishes
         self._publications: dict[tuple[str, str], _Publication] = {}
         self._reviewed: dict[str, App] = {}
         self._review_at = 0.0
@@ -169,7 +165,7 @@ class RecordExchange:
 
     async def publish(self, name: str) -> None:
         """Publish the state of an application now, and wait for the first attempts to deliver it."""
-        if (credentials := self._context.host.get_credentials()) is None or not self.publishes:
+        if (credentials := self._context.host.get_credentials()) is None:
             return
         async with self._context.table.lock:
             self._update_audience(credentials)
@@ -240,8 +236,6 @@ class RecordExchange:
             await self._finish_yield(key)
         if reviews_all:
             await self._delete_unused_entries()
-        if not self.publishes:
-            return
         async with self._context.table.lock:
             self._update_audience(credentials)
             apps = {app.name: app for app in await self._context.store.apps.list()}

@@ -53,8 +53,8 @@ class StandbyService:
         methods.add_call(ASK_WITNESS, self.answer, needs_remote_access=False)
 
     def list_members(self) -> Sequence[Peer]:
-        """Return this node, and then the other members. Empty if this node's applications cannot be adopted."""
-        if (credentials := self._context.host.get_credentials()) is None or not self._exchange.publishes:
+        """Return this node, and then the other members. Empty outside a network."""
+        if (credentials := self._context.host.get_credentials()) is None:
             return ()
         member = credentials.member
         info = NodeInfo(id=member.id, name=member.name, mode="Master" if member.admin else "Slave")

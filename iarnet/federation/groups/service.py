@@ -52,7 +52,6 @@ class GroupService:
         notify: Callable[[str], Awaitable[None]],
         *,
         clock: Clock,
-        shares_store: bool = False,
         timing: GroupTiming = GroupTiming(),
     ) -> None:
         self.table = GroupTable(store.groups, dispatcher.turns.changed)  # either change wakes the exchange
@@ -63,7 +62,6 @@ class GroupService:
         self._calls = calls
         self._host = host
         self._clock = clock
-        self._shares_store = shares_store
         self._timing = timing
 
     def register(self, methods: PeerMethods) -> None:
@@ -92,7 +90,7 @@ class GroupService:
 
     async def create(self, name: str, max_members: int) -> Group:
         """Create a group with this node as its leader. Raises `AlreadyExists` if it is in one with that name."""
-        record = records.create_record(self._require_credentials(), name, max_members, self._clock())
+        record = records.create_record(require_credentials(self._host), name, max_members, self._clock())
         entry = GroupEntry(state="member", invitation=record.seats[0].invitation, record=record)
         async with self.table.lock:
             self.table.require_unused_name(name)
@@ -108,7 +106,7 @@ class GroupService:
             Conflict: This node is not a member, the group is full, or the node has too many invitations.
             NodeUnreachable: The node does not answer.
         """
-        credentials, entry = self._require_credentials(), self._find(group)
+        credentials, entry = require_credentials(self._host), self._find(group)
         if entry.state != "member":
             hint = f"Run `iarnet network groups join {entry.name}` first."
             raise Conflict(f"Only a member of group {entry.name} can invite others.", where=group, hint=hint)
@@ -129,7 +127,7 @@ class GroupService:
             Forbidden: The invitation is no longer valid.
             NodeUnreachable: No leader answers.
         """
-        credentials, entry = self._require_credentials(), self._find(group, preferred="invited")
+        credentials, entry = require_credentials(self._host), self._find(group, preferred="invited")
         if entry.state == "invited":
             self.table.require_unused_name(entry.name)
             try:
@@ -196,7 +194,7 @@ class GroupService:
                 skipped.add(target)
 
     async def _answer_join(self, member: Member, _: str, payload: bytes) -> bytes:
-        seat, credentials = parse_message(Seat, payload), self._require_credentials()
+        seat, credentials = parse_message(Seat, payload), require_credentials(self._host)
         if seat.node_id != member.id or seat.has_left:
             raise Forbidden("A node can only ask for its own seat.", where=member.name, hint="Check the caller.")
         if (entry := self.table.entries.get(id := seat.invitation.group_id)) is None or entry.state != "member":
@@ -206,7 +204,7 @@ class GroupService:
         return entry.record.model_dump_json().encode()
 
     async def _answer_invitation(self, member: Member, _: str, payload: bytes) -> bytes:
-        offer, credentials = parse_message(GroupOffer, payload), self._require_credentials()
+        offer, credentials = parse_message(GroupOffer, payload), require_credentials(self._host)
         invitation, own = offer.invitation, credentials.member
         if (invitation.inviter_id, invitation.node_id) != (member.id, own.id):
             message = "The invitation is not from the caller to this node."
@@ -239,15 +237,6 @@ class GroupService:
             except Exception:
                 self.table.unannounced.add(group_id)
                 raise
-
-    def _require_credentials(self) -> NodeCredentials:
-        credentials = require_credentials(self._host)
-        if self._shares_store:
-            message = (
-                f"Node {credentials.member.name} may share its queue with other nodes, so it cannot join groups."
-            )
-            raise Conflict(message, where="database_url", hint="Use a node with its own SQLite database.")
-        return credentials
 
     def _has_expired(self, entry: GroupEntry) -> bool:
         return entry.state == "invited" and self._clock() - entry.invitation.issued_at > INVITATION_LIFETIME

@@ -1,5 +1,7 @@
 """This node's own entry: new versions, refutation, restarts and clones."""
 
+from collections.abc import Callable
+
 from iarnet.models.network import NodeInfo
 from iarnet.network.gossip.context import Context
 from iarnet.network.gossip.messages import MAX_REPLACED, Claim, Entry
@@ -20,6 +22,9 @@ class Publisher:
         clone: The latest claim of another running process with this node's key.
         is_refused: Whether this process is the younger one. That is final: its data is an outdated copy, so it must
             not take over when the original stops.
+        is_leader: Returns whether this process is sure to lead its node. If not, a newer entry may be that of its
+            successor, which must not be taken for a clone. So this process falls silent, with `is_refused`.
+        has_yielded: Whether that has happened.
     """
 
     def __init__(self, context: Context, info: NodeInfo) -> None:
@@ -30,6 +35,8 @@ class Publisher:
         self.has_left = False
         self.clone: Claim | None = None
         self.is_refused = False
+        self.is_leader: Callable[[], bool] = lambda: True
+        self.has_yielded = False
         self.is_pending = True
         self._version = 0
         self._replaced: tuple[int, ...] = ()
@@ -43,6 +50,9 @@ class Publisher:
 
     def observe(self, claim: Claim) -> None:
         """React to an entry with this node's ID that is newer than the one in the table."""
+        if not self.is_leader():
+            self.is_refused = self.has_yielded = True
+            return
         self._version = max(self._version, claim.version)
         if claim.incarnation not in self._replaced:
             self._replaced = (*self._replaced, claim.incarnation)[-MAX_REPLACED:]

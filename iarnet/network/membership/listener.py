@@ -10,6 +10,7 @@ import socket
 import ssl
 import tempfile
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -81,9 +82,9 @@ class JoinListener:
             context.load_cert_chain(file.name, key_file)
         self._context = context
 
-    def start(self, issuer: Issuer) -> None:
-        """Serve in the background, after `use_certificate`."""
-        self._issuer = issuer
+    def start(self, issuer: Issuer, save: Callable[[], Awaitable[None]] | None = None) -> None:
+        """Serve in the background, after `use_certificate`. A registration is answered only after `save`."""
+        self._issuer, self._save = issuer, save
         self._accepting = asyncio.create_task(self._accept_connections())
 
     async def aclose(self) -> None:
@@ -147,17 +148,20 @@ class JoinListener:
 
     async def _respond(self, reader: asyncio.StreamReader, source: str) -> bytes:
         try:
-            return _encode_response(200, self._route(*await _read_request(reader)).model_dump_json())
+            return _encode_response(200, (await self._route(*await _read_request(reader))).model_dump_json())
         except IarnetError as error:
             log.debug("join request refused", source=source, code=error.code, reason=error.message)
             return _encode_response(error.status, json.dumps(error.details()))
 
-    def _route(self, method: str, path: str, body: bytes) -> Value:
+    async def _route(self, method: str, path: str, body: bytes) -> Value:
         match method, path:
             case "GET", protocol.AUTHORITY_PATH:
                 return self._issuer.describe_authority()
             case "POST", protocol.REGISTER_PATH:
-                return self._issuer.register(_parse_body(protocol.RegisterRequest, body))
+                response = self._issuer.register(_parse_body(protocol.RegisterRequest, body))
+                if self._save:  # otherwise, the next leader would accept the token again
+                    await self._save()
+                return response
             case "POST", protocol.RENEW_PATH:
                 return self._issuer.renew(_parse_body(protocol.RenewRequest, body))
             case "POST", protocol.ROTATION_PATH:

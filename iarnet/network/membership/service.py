@@ -1,7 +1,7 @@
 """A node's membership: creating, joining and leaving a network, and keeping the certificate current."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
@@ -81,6 +81,7 @@ class Membership:
         name: The name that the node asks for when it becomes a member.
         listen_host: The join listener's host if `settings.join_listen_addr` has none.
         on_event: Receives the kind, message and actor of each membership event.
+        save: Copies the files in `directory` to the node's store. See `save`.
 
     Raises:
         InvalidConfig: The stored key or membership is damaged, or they do not belong together.
@@ -95,8 +96,10 @@ class Membership:
         listen_host: str,
         clock: Callable[[], datetime],
         on_event: Callable[[str, str, str], None],
+        save: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         self.hooks: NetworkHooks | None = None
+        self._save = save
         self._settings = settings
         self._name = name
         self._listen_host = listen_host
@@ -208,6 +211,9 @@ class Membership:
                 try:
                     async with self._lock:
                         is_done = await self._maintain()
+                    await self.save()
+                except StoreUnavailable:
+                    is_done = False
                 except Exception:
                     # Without this loop, the certificate would expire unnoticed.
                     log.exception("membership maintenance failed")
@@ -220,6 +226,20 @@ class Membership:
         finally:
             await self._rotation_check.aclose()
             await self._close_listener()
+
+    async def save(self) -> None:
+        """Make all changes so far available to the node's next leader. Call it before reporting one as done.
+
+        Raises:
+            StoreUnavailable: The changes are in effect only in this process. `run` keeps trying to save them.
+        """
+        try:
+            if self._save:
+                await self._save()
+        except StoreUnavailable as error:
+            self._record_failure("store", "The membership is not saved in the store yet.", error)
+            raise self._failures["store"] from error
+        self._failures.pop("store", None)
 
     async def create_network(self, *, actor: str = SYSTEM_ACTOR) -> str:
         """Create a network with this node as its first admin node, and return the recovery key, which is not stored.
@@ -723,7 +743,7 @@ class Membership:
         if listener is None:
             return False
         listener.use_certificate(member.credentials.tls.certificate, self._files.key_file)
-        listener.start(member.issuer)
+        listener.start(member.issuer, self.save)
         self._listener = listener
         self._failures.pop("listener", None)
         log.info("join listener started", address=str(listener.address))

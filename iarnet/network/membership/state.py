@@ -108,8 +108,8 @@ class MembershipFiles:
         return InvalidConfig(
             f"The node's network identity cannot be used: {problem}",
             where=str(path),
-            hint=f"Restore {self.directory} from a backup. Or delete that directory, which gives the node a new ID, "
-            "and join again.",
+            hint=f"Delete {self.directory.with_name('identity_version')} to load the store's copy. Or delete "
+            f"{self.directory}, which gives the node a new ID, and join again.",
         )
 
     def _read_state(self) -> MembershipState:

@@ -1,7 +1,7 @@
 """Coordination of the gateways of an app that runs on several providers (decision 0108)."""
 
 import asyncio
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import suppress
 from functools import partial
 from weakref import WeakValueDictionary
@@ -46,6 +46,7 @@ class GatewayMesh:
         is_revoked: Returns whether a node's membership was revoked.
         relays: The local gateway's relays.
         process_host: The host at which the machines of the node's other processes reach the local gateway, or "".
+        save_keys: Copies the gateways' tunnel keys and ports to the store.
     """
 
     def __init__(
@@ -58,11 +59,13 @@ class GatewayMesh:
         is_revoked: Callable[[str], bool] = lambda _: False,
         relays: GatewayRelays | None = None,
         process_host: str = "",
+        save_keys: Callable[[], Awaitable[None]] | None = None,
         serves_domains: bool = True,
     ) -> None:
         self.process_host = process_host
         self.is_revoked = is_revoked
         self.relays = relays
+        self.save_keys = save_keys
         self._list_gateways = list_gateways
         self._get_node_id = get_node_id
         self._store = store

@@ -24,6 +24,7 @@ from tests.support.data.backups import damage_largest_pack, require_restic
 from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from tests.support.postgres import temporary_cluster
 from tests.support.stores import new_store
+from workers.adapters.identity import NodeIdentity
 from workers.process.data_directory import lock_data_directory
 
 pytestmark = pytest.mark.slow
@@ -49,20 +50,24 @@ class Machine:
 async def create_node(directory: Path) -> None:
     store = await new_store(directory / "iarnet.db", now)
     await store.installation.get_or_create_owner("one-1")
-    await EncryptedSecretStore.open(store.secrets, directory / "secrets.key").put("password", "hunter22")
+    secrets = EncryptedSecretStore.open(store.secrets, directory / "secrets.key")
+    await secrets.put("password", "hunter22")
     await store.apps.create("shop", GIT)
     plan = MovePlan(components=("db",), source="a", target="b")
     await store.moves.create(Move(id="0" * 12, app="shop", plan=plan, run_id="r", spare_copy="b", started_at=now()))
-    await store.aclose()
     (directory / "network").mkdir()
     (directory / "network" / "node.key").write_text("identity")
+    await NodeIdentity(directory, store.installation, secrets).save()
+    await store.aclose()
     (directory / "config.yaml").write_text("agent: {region: north}")
 
 
 async def require_restored(directory: Path, url: str = "") -> None:
     store = await open_store(url or f"sqlite:///{directory}/iarnet.db", now)
     try:
-        assert await EncryptedSecretStore.open(store.secrets, directory / "secrets.key").get("password") == "hunter22"
+        secrets = EncryptedSecretStore.open(store.secrets, directory / "secrets.key")
+        assert await secrets.get("password") == "hunter22"
+        await NodeIdentity(directory, store.installation, secrets).load()
         assert (await store.moves.get("0" * 12)).keeps_spare_copy, "the move may have switched since"
     finally:
         await store.aclose()

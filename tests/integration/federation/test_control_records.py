@@ -111,7 +111,7 @@ class Node:
         self.is_shared = True
         self.replicas: list[ModelReplica] = []
         context = ControlContext(*shared, calls, self, now, self.sources, ResourceCatalog())
-        self.exchange = RecordExchange(context, publishes=True)
+        self.exchange = RecordExchange(context)
         self.exchange.register(member.methods)
         self.adoption = AdoptionService(context, self.exchange, node=name, owner=name)
         self.standby = StandbyService(context, self.exchange, self.adoption)

@@ -38,8 +38,9 @@ class Node:
         self.peers: dict[str, Peer] = {}
         self.history: list[Peer] = []
         self.write_failures = 0
+        self.is_leader = True
         self.dialer = GrpcDialer(credentials, now)
-        self.engine = GossipEngine(credentials, self.dialer, self, PRESET, clock)
+        self.engine = GossipEngine(credentials, self.dialer, self, PRESET, clock, lambda: self.is_leader)
         self._server = create_member_server(credentials, self.engine.serve_link, now)
 
     async def record(self, changed: Sequence[Peer], removed: Sequence[str]) -> None:
@@ -215,6 +216,17 @@ async def test_clone_is_refused_and_reported_on_every_node(cluster: Cluster) -> 
     assert b.address in str(clone.engine.refusal)
     assert b.engine.refusal is None
     assert {peer.info.address for peer in a.history} == {b.address}
+
+
+async def test_former_leader_yields_to_its_successor(cluster: Cluster) -> None:
+    a, b = await cluster.start_chain("ab")
+    b.is_leader = False
+    successor = await cluster.start(b.credentials, a)
+    await until(lambda: b.engine.refusal and a.sees(b, address=successor.address))
+    assert isinstance(b.engine.refusal, StoreUnavailable)
+    b.publish(join_address="127.0.0.1:1")
+    assert await a.engine.ping(b.id) > 0
+    assert (successor.engine.refusal, a.problem_of(b), a.sees(b, address=successor.address)) == (None, "", True)
 
 
 async def test_clock_skew_is_measured_and_reported_until_it_is_corrected(cluster: Cluster) -> None:

@@ -52,6 +52,7 @@ class TunnelHost:
         on_close: Called when the listener closes.
         listen_ip: The address to listen on.
         port: The port to listen on, or 0 for the first free one.
+        save_key: Makes the key and the port available to the node's next leader, before anyone learns of them.
     """
 
     directory: Path
@@ -61,6 +62,7 @@ class TunnelHost:
     on_close: Callable[[], None] = lambda: None
     listen_ip: str = "0.0.0.0"
     port: int = 0
+    save_key: Callable[[], Awaitable[None]] | None = None
 
 
 class TunnelSync:
@@ -108,12 +110,15 @@ class TunnelSync:
             GatewayRefused: No port can be opened.
             GatewayUnavailable: Envoy did not respond in time.
             InvalidConfig: The key file is unusable.
+            StoreUnavailable: A new key or port could not be saved.
         """
         async with self._lock:
             key_hash = (await self._load()).key_hash
             await self._ensure_extension()
             await self._open_free_port()
             port, self._described_at = self._port, time.monotonic()
+        if self._host.save_key:
+            await self._host.save_key()
         return TunnelGateway(key_hash=key_hash, addresses=tuple(await self._host.list_addresses(key_hash, port)))
 
     async def apply_app(self, app: str, tunnels: AppTunnels | None, within_s: float = _TIMEOUT_S) -> None:

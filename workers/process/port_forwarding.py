@@ -1,0 +1,89 @@
+"""Lets a follower pass the connections of other members on to the leader, so that one address reaches the node.
+
+TLS is not terminated here. See decision 0344.
+"""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import ExitStack, closing, suppress
+from functools import partial
+
+from iarnet.config.sections import SocketAddress, parse_address
+from iarnet.config.settings import Settings
+from iarnet.models.node_process import NodeProcess, ProcessTable
+
+_WILDCARDS = ("", "0.0.0.0", "::")
+_CHECK_INTERVAL_S = 1.0
+_CONNECT_TIMEOUT_S = 5.0
+_MAX_CONNECTIONS = 1024
+_CHUNK_BYTES = 1 << 16
+
+
+def list_member_addresses(settings: Settings) -> list[SocketAddress]:
+    """Return the peer and join addresses, if they can be the same in every process: a fixed port and no host."""
+    if (peer := settings.member_peer_address) is None or peer.host not in _WILDCARDS:
+        return []
+    join = settings.network.join_listen_addr
+    addresses = [peer] if join == "none" else [peer, parse_address(join)]
+    return [each._replace(host=each.host or peer.host) for each in addresses if each.host in _WILDCARDS and each.port]
+
+
+def find_forwarding_host(own: NodeProcess, table: ProcessTable) -> str:
+    """Return the leader's host, or "" if there is none or another process may need the ports of this machine."""
+    others = (each for each in table.running if each.id != own.id and each.role != "api")
+    hosts = {each.id: parse_address(each.address).host for each in others if each.address}
+    return "" if parse_address(own.address).host in hosts.values() else hosts.get(table.lease.holder, "")
+
+
+async def forward_ports(addresses: list[SocketAddress], find_host: Callable[[], str]) -> None:
+    """Forward each address to the same port of `find_host()` until cancelled. Without a host, the ports are free."""
+    while True:
+        host = find_host()
+        connections: set[asyncio.Task[None]] = set()
+        unbound = list(addresses) if host else []
+        try:
+            with ExitStack() as servers:
+                while find_host() == host:
+                    for address in tuple(unbound):
+                        accept = partial(_accept, address._replace(host=host), connections)
+                        with suppress(OSError):  # the port is in use
+                            servers.enter_context(closing(await asyncio.start_server(accept, *address)))
+                            unbound.remove(address)
+                    await asyncio.sleep(_CHECK_INTERVAL_S)
+        finally:
+            for task in connections:
+                task.cancel()
+            await asyncio.gather(*connections, return_exceptions=True)
+
+
+def _accept(
+    target: SocketAddress,
+    connections: set[asyncio.Task[None]],
+    reader: asyncio.StreamReader,
+    writer: asyncio.StreamWriter,
+) -> None:
+    if len(connections) >= _MAX_CONNECTIONS:
+        writer.close()
+        return
+    connections.add(task := asyncio.create_task(_forward(target, reader, writer)))
+    task.add_done_callback(connections.discard)
+    task.add_done_callback(lambda _: writer.close())
+
+
+async def _forward(target: SocketAddress, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with suppress(OSError):
+        async with asyncio.timeout(_CONNECT_TIMEOUT_S):
+            answers, requests = await asyncio.open_connection(*target)
+        sending = asyncio.create_task(_copy(reader, requests))
+        try:
+            await _copy(answers, writer)
+        finally:
+            sending.cancel()
+            requests.close()
+
+
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with suppress(OSError), closing(writer):
+        while data := await reader.read(_CHUNK_BYTES):
+            writer.write(data)
+            await writer.drain()
