@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -45,6 +46,7 @@ from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 from workers.process.forwarding_server import run_forwarding_server, run_leader_api
 from workers.process.grpc_server import GrpcServers, LateApiContext, run_in_background
 from workers.process.leadership import Term
+from workers.process.migration_lock import publish_config_source
 from workers.process.node_mode import NodeEnvironment
 from workers.recovery.missing_workflows import ensure_gossip, start_missing_workflows
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
@@ -105,13 +107,17 @@ class RunningNode:
     life: asyncio.Task[None]
 
 
-def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
+def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole, config_file: Path) -> None:
     """Run `iarnet up`, `iarnet node api` or `iarnet node worker` until SIGTERM or SIGINT."""
     environment = replace(node_mode.inspect_environment(loaded.settings, environ), config_files=loaded.config_files)
     settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environment), role)
     fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
     raise_descriptor_limit()
-    with data_directory.lock_data_directory(settings.data_dir), asyncio.Runner(loop_factory=NodeEventLoop) as runner:
+    with (
+        data_directory.lock_data_directory(settings.data_dir),
+        publish_config_source(loaded, config_file),
+        asyncio.Runner(loop_factory=NodeEventLoop) as runner,
+    ):
         runner.run(_run_until_signal(settings, role, environment))
 
 

@@ -41,6 +41,12 @@ def load_node_settings(session: CliSession, flags: Mapping[str, Any], *, is_star
     return _load_untrusted_file(session, flags, file, may_ask=is_starting)
 
 
+def locate_node_config(session: CliSession, data_dir: Path) -> Path:
+    """Return the trusted configuration file of a node that this session starts. It may not exist yet."""
+    unselected = (session.cwd if session.confirmed_config else data_dir) / CONFIG_FILE_NAME
+    return (session.cwd / (session.selected_config or unselected)).absolute()
+
+
 def _load_confirmed_file(
     session: CliSession, flags: Mapping[str, Any], file: Path, copy: Path, *, may_ask: bool
 ) -> LoadedSettings:

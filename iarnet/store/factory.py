@@ -1,5 +1,6 @@
 """Opens the store from a database URL."""
 
+import os
 from pathlib import Path
 
 from sqlalchemy import URL, Connection, make_url
@@ -14,6 +15,9 @@ from iarnet.store.processes import format_session_name
 from iarnet.store.schema_upgrade import upgrade_schema
 from iarnet.store.sql import SqlStore
 from iarnet.store.sqlite import SqliteDatabase
+
+MIGRATED_SUFFIX = ".migrated"
+"""Ends the name of a SQLite file whose content has moved to PostgreSQL."""
 
 
 async def open_store(url: str, clock: Clock, *, process_id: str = "") -> SqlStore:
@@ -64,6 +68,12 @@ def _open_sqlite(url: URL) -> Database:
     if url.database in (None, "", ":memory:"):
         raise _invalid_url_error("database_url must name a file, because several connections share the database.")
     path = Path(str(url.database))
+    if not os.path.exists(path) and os.path.exists(f"{path}{MIGRATED_SUFFIX}"):
+        raise InvalidConfig(
+            "This node's store has moved to PostgreSQL, but its configuration still selects SQLite.",
+            where="database_url",
+            hint="Use the configuration file that `iarnet node migrate` has written, and do not override database_url.",
+        )
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch(mode=0o600)

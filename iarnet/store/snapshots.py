@@ -25,18 +25,20 @@ from sqlalchemy import (
 )
 from sqlalchemy.types import TypeEngine
 
-from iarnet.errors import Conflict, InvalidConfig
+from iarnet.errors import Conflict, InvalidConfig, StoreUnavailable
 from iarnet.store.alembic_runner import MIGRATIONS_DIR, run_migrations
 from iarnet.store.columns import UtcDateTime
 from iarnet.store.database import format_database_url, translate_database_errors
 from iarnet.store.environment_links import renew_restored_previews
 from iarnet.store.schema_upgrade import read_schema_revision, upgrade_schema
-from iarnet.store.tables import apps, change_log, file_sets, installation, metadata, node_processes, volumes
+from iarnet.store.tables import apps, change_log, file_sets, installation, leader_lease, metadata, node_processes, volumes
 
 _SKIPPED_TABLES = ("alembic_version", change_log.name, node_processes.name)
 # A row may hold a chunk of a task's files.
 _BATCH_ROWS = 64
 _EPOCH_MARGIN = 1000
+# Holds the lease of a copy, until the first leader replaces it.
+_UNUSED_COPY = "migration"
 
 
 def find_owner(connection: Connection) -> str | None:
@@ -95,6 +97,56 @@ def load_snapshot(connection: Connection, file: Path, *, taken_at: datetime, now
     connection.execute(update(volumes).values(is_unconfirmed=True))
     renew_restored_previews(connection, now)
     connection.execute(update(installation).values(restored_at=now))
+
+
+def prepare_copy(connection: Connection, owner: str) -> None:
+    """Create the schema for `copy_store`, in a database that is empty or has a copy that no process has led.
+
+    Raises:
+        Conflict: The database has other tables, another node's store, or one that this node has already used.
+    """
+    if read_schema_revision(connection) is None:
+        is_usable = not inspect(connection).get_table_names()
+    elif inspect(connection).has_table(leader_lease.name):
+        found = find_owner(connection), connection.scalar(select(leader_lease.c.holder))
+        is_usable = found[0] is None or found == (owner, _UNUSED_COPY)
+    else:
+        is_usable = False
+    if not is_usable:
+        where = format_database_url(connection.engine.url)
+        raise Conflict("The database is not empty.", where=where, hint="Create a new database for this node.")
+    upgrade_schema(connection)
+
+
+def copy_store(connection: Connection, file: Path) -> int:
+    """Copy the SQLite store of a stopped node to PostgreSQL, compare both, and return the number of rows.
+
+    Unlike a restore, this changes no row, because the copy is not outdated. It runs in the caller's transaction.
+
+    Raises:
+        Conflict: See `prepare_copy`.
+        StoreUnavailable: A table differs from its original.
+    """
+    with _connect(file) as source:
+        prepare_copy(connection, find_owner(source) or "")
+        _replace_rows(tables := _list_tables(source), source=source, target=connection)
+        total = 0
+        for each in tables:
+            if (digest := _digest_rows(each, source)) != _digest_rows(each, connection):
+                hint = "Check that the database has the encoding UTF8, and no triggers or rules of its own."
+                raise StoreUnavailable("The copy differs from the original.", where=each.name, hint=hint)
+            total += digest[0]
+    _advance_sequences(connection)
+    connection.execute(update(leader_lease).values(holder=_UNUSED_COPY))
+    return total
+
+
+def _digest_rows(each: TableClause, connection: Connection) -> tuple[int, int]:
+    """Return the number of rows and a checksum, which depends neither on their order nor on the driver's types."""
+    count = checksum = 0
+    for row in connection.execute(select(each).execution_options(yield_per=_BATCH_ROWS)):
+        count, checksum = count + 1, checksum + hash(tuple(row))
+    return count, checksum
 
 
 def _require_known_revision(connection: Connection) -> str:

@@ -22,6 +22,7 @@ def stop_node(
     Applications keep running; stop one with `iarnet apps stop APP`. Unfinished work resumes at the next `iarnet up`.
     """
     from workers.process.data_directory import find_lock_holder
+    from workers.process.migration_lock import require_no_migration
 
     session = get_session(ctx)
     deadline = time.monotonic() + parse_quantity("timeout", timeout, "--timeout")["timeout_s"]
@@ -32,12 +33,13 @@ def stop_node(
         )
     directory = session.settings.data_dir
     try:
+        require_no_migration(directory)
         pid = find_lock_holder(directory)
     except PermissionError:
         raise _build_permission_error(directory) from None
     if pid is None:
         return session.output.print_result({"stopped": False}, f"No node is running on {directory}.")
-    _terminate(pid, directory)
+    terminate_node(pid, directory)
     while find_lock_holder(directory) == pid:
         if time.monotonic() > deadline:
             hint = "Run `iarnet down` again to keep waiting, and see the node's log."
@@ -46,7 +48,7 @@ def stop_node(
     return session.output.print_result({"stopped": True}, "Stopped the node. Its applications keep running.")
 
 
-def _terminate(pid: int, directory: Path) -> None:
+def terminate_node(pid: int, directory: Path) -> None:
     """Send SIGTERM to the lock's holder. In a container, that has an ID which may be another process's here."""
     import psutil
 

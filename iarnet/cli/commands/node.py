@@ -11,9 +11,9 @@ import typer
 from iarnet.cli.arguments import is_app_name, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
 from iarnet.cli.optional_imports import hide_module
-from iarnet.cli.respawn import fork_with_respawn
+from iarnet.cli.respawn import fork_with_respawn, restart_program
 from iarnet.cli.session import CliSession, get_session
-from iarnet.cli.working_directory import load_node_settings
+from iarnet.cli.working_directory import load_node_settings, locate_node_config
 from iarnet.config.settings import LoadedSettings, get_config_value, list_config_keys
 from iarnet.config.sources import ConfigOrigin, mask_secrets
 from iarnet.models.change_lock import change_workflow_id
@@ -126,10 +126,12 @@ def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, object]
     # The Temporal SDK imports gRPC for optional features that a node does not use.
     with _pause_gc(), hide_module("grpc"):
         from workers.node import main as run_node
+        from workers.process.migration_lock import wait_for_migration
 
-    if loaded.settings.respawn:
-        fork_with_respawn()
-    run_node(loaded, session.environ, role)
+    is_supervised = loaded.settings.respawn and fork_with_respawn()
+    run_node(loaded, session.environ, role, locate_node_config(session, loaded.settings.data_dir))
+    if wait_for_migration(loaded.settings.data_dir):
+        restart_program(is_supervised=is_supervised)
 
 
 @contextmanager
