@@ -1,9 +1,8 @@
-# IARNet API and worker processes that share Temporal and PostgreSQL.
+# One IARNet node as several processes on PostgreSQL and Temporal: an API, and two workers of which one leads.
 #
 #   docker compose --file docker-compose.temporal.yml up --build --detach
-#   docker compose --file docker-compose.temporal.yml up --detach --scale api=2 --scale runner=2
 #
-# docs/how-to/beyond-one-machine.md explains how to add workers on other hosts. Everything is published on loopback.
+# See docs/how-to/beyond-one-machine.md. Everything is published on loopback.
 # The host also reaches the ports that are not published, so each of them requires a credential.
 name: iarnet
 
@@ -18,12 +17,6 @@ x-iarnet: &iarnet
   image: iarnet:0.1.0
   restart: unless-stopped
 
-x-api-health: &api-health
-  test: ["CMD", "python", "-c", "import urllib.request as u; u.urlopen('http://localhost:8083/api/health')"]
-  interval: 5s
-  timeout: 5s
-  retries: 30
-
 x-shared: &shared
   IARNET_TEMPORAL__ADDRESS: temporal:7233
   IARNET_TEMPORAL__TLS__ENABLED: "true"
@@ -36,6 +29,8 @@ x-shared: &shared
   IARNET_DATABASE_URL: postgresql://iarnet@postgresql:5432/iarnet
   IARNET_SECRETS__KEY_FILE: /keys/secrets.key
   IARNET_TOKEN_FILE: /keys/token
+  IARNET_TASKS__DIRECTORY: /files/tasks
+  IARNET_BACKUPS__DIRECTORY: /files/backups
 
 services:
   credentials:
@@ -51,9 +46,8 @@ services:
       POSTGRES_USER: iarnet
       POSTGRES_PASSWORD_FILE: /credentials/postgres-password
       POSTGRES_DB: iarnet
-    # Workers, Temporal's four services and several APIs keep connections open.
+    # IARNet's processes and Temporal's four services keep connections open.
     command: ["postgres", "-c", "max_connections=300"]
-    ports: ["127.0.0.1:5432:5432"]
     volumes: ["database:/var/lib/postgresql/data", "credentials:/credentials:ro"]
     healthcheck:
       test: ["CMD", "pg_isready", "--host", "127.0.0.1", "--username", "iarnet", "--dbname", "iarnet"]
@@ -107,8 +101,6 @@ services:
       TEMPORAL_TLS_FRONTEND_SERVER_NAME: temporal
       TEMPORAL_TLS_CLIENT1_CA_CERT: /credentials/ca.pem
       TEMPORAL_TLS_CLIENT2_CA_CERT: /credentials/ca.pem
-    # For the worker, which uses the host's network.
-    ports: ["127.0.0.1:7232:7233"]
     volumes: ["./deploy/temporal:/etc/temporal/iarnet:ro", "credentials:/credentials:ro"]
     healthcheck:
       test: ["CMD", "nc", "-z", "localhost", "7233"]
@@ -124,82 +116,47 @@ services:
   temporal-ui:
     image: temporalio/ui:2.54.1
     environment:
-      TEMPORAL_ADDRESS: temporal-proxy:7233
+      TEMPORAL_ADDRESS: api:7233
       TEMPORAL_DISABLE_NEWS_FETCH: "true"
-    depends_on:
-      temporal-proxy:
-        condition: service_healthy
-    restart: unless-stopped
-
-  # Serves Temporal's CLI and web UI to administrators. Every API does, but links need ports that scaling cannot change.
-  temporal-proxy:
-    <<: *iarnet
-    command: ["node", "api"]
-    environment: *shared
-    ports: ["127.0.0.1:7233:7233", "127.0.0.1:8233:8233"]
-    volumes: ["keys:/keys", "credentials:/credentials:ro"]
-    healthcheck: *api-health
     depends_on:
       api:
         condition: service_healthy
+    restart: unless-stopped
 
-  # Scalable: the first replica is at http://localhost:8083 and each further one a port higher. They use the worker's
-  # node name to read container logs from this host's engine.
+  # Forwards requests to the leader, so that its ports stay the same. It also serves Temporal's CLI and web UI to
+  # administrators. As the first process, it creates the keys and names the node.
   api:
     <<: *iarnet
     command: ["node", "api"]
     environment:
       <<: *shared
-      IARNET_LISTEN_ADDR: 0.0.0.0:8083
-      IARNET_NODE_NAME: ${IARNET_NODE_NAME:-first}
-      IARNET_DOCKER__HOST: unix:///var/run/docker.sock
-    ports:
-      - target: 8083
-        published: 8083-8092
-        host_ip: 127.0.0.1
-    volumes:
-      - keys:/keys
-      - credentials:/credentials:ro
-      - /var/run/docker.sock:/var/run/docker.sock
-    healthcheck: *api-health
+      IARNET_NODE_NAME: ${IARNET_NODE_NAME:-iarnet}
+    ports: ["127.0.0.1:8083:8083", "127.0.0.1:7233:7233", "127.0.0.1:8233:8233"]
+    volumes: ["keys:/keys", "files:/files", "credentials:/credentials:ro"]
+    healthcheck:
+      test: ["CMD", "python", "-c", "import urllib.request as u; u.urlopen('http://localhost:8083/api/health')"]
+      interval: 5s
+      timeout: 5s
+      retries: 30
     depends_on:
       temporal:
         condition: service_healthy
 
-  # One per host. It manages the host's engine, and its gateway uses host networking. Its task queue depends on its
-  # name, so the name is fixed.
+  # Any replica can lead. The gateway is a container on the engine, so it keeps serving during a takeover.
   worker:
     <<: *iarnet
     command: ["node", "worker"]
-    network_mode: host
+    deploy:
+      replicas: 2
     environment:
       <<: *shared
-      IARNET_NODE_NAME: ${IARNET_NODE_NAME:-first}
-      IARNET_TEMPORAL__ADDRESS: 127.0.0.1:7232
-      IARNET_DATABASE_URL: postgresql://iarnet@127.0.0.1:5432/iarnet
-      IARNET_DOCKER__HOST_NETWORK: "true"
-      # The image listens on all interfaces by default, which here are the host's.
-      IARNET_INSECURE_LISTEN: "false"
       IARNET_DOCKER__HOST: unix:///var/run/docker.sock
     volumes:
       - keys:/keys
+      - files:/files
       - credentials:/credentials:ro
-      - worker:/var/lib/iarnet
-      - /var/run/docker.sock:/var/run/docker.sock
-    depends_on:
-      api:
-        condition: service_healthy
-
-  # Scalable workers for workflows and database activities. They have no stable names, so registered providers belong
-  # to the worker above.
-  runner:
-    <<: *iarnet
-    command: ["node", "worker"]
-    environment:
-      <<: *shared
-      IARNET_DOCKER__HOST: none
-      IARNET_GATEWAY__ENABLED: "false"
-    volumes: ["keys:/keys", "credentials:/credentials:ro"]
+      - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
+    stop_grace_period: 30s
     depends_on:
       api:
         condition: service_healthy
@@ -207,5 +164,5 @@ services:
 volumes:
   credentials:
   database:
+  files:
   keys:
-  worker:

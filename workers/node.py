@@ -35,6 +35,7 @@ from iarnet.runtime.local_health import NodeEventLoop
 from workers import pools
 from workers.adapters.analysis import create_source_store
 from workers.adapters.follower import open_follower_context
+from workers.adapters.follower_ports import serve_follower_ports
 from workers.adapters.local import open_local_adapters
 from workers.adapters.node import NodeAdapters, open_node_adapters
 from workers.adapters.process import ProcessAdapters, open_process_adapters
@@ -44,7 +45,7 @@ from workers.process.api_certificates import generate_certificate
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
 from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 from workers.process.forwarding_server import run_forwarding_server, run_leader_api
-from workers.process.grpc_server import GrpcServers, LateApiContext, run_in_background
+from workers.process.grpc_server import GrpcServers, LateApiContext
 from workers.process.leadership import Term
 from workers.process.migration_lock import publish_config_source
 from workers.process.node_mode import NodeEnvironment
@@ -220,11 +221,11 @@ async def _lead_or_follow(
 
 
 async def _follow(stack: AsyncExitStack, process: ProcessAdapters, context: ApiContext) -> None:
-    """Serve gRPC and the exposed services until `stack` closes. They need only the store and Temporal."""
+    """Serve gRPC, the ports of a member and the exposed services until `stack` closes."""
     settings, own, api = process.settings, process.leadership.process, LateApiContext()
     sources = create_source_store(settings, context.secrets, settings.workspace_dir, context.store)
     servers = create_grpc_servers(settings, context, sources, api)
-    await stack.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
+    await serve_follower_ports(stack, process, context, servers)
     if own.engine_id != process.leadership.table.node.engine_id:
         # Otherwise, the registry would take this machine's loopback ports for those of `local-docker`.
         settings = settings.model_copy(update={"node_name": own.name})

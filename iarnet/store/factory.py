@@ -72,7 +72,7 @@ def _open_sqlite(url: URL) -> Database:
         raise InvalidConfig(
             "This node's store has moved to PostgreSQL, but its configuration still selects SQLite.",
             where="database_url",
-            hint="Use the configuration file that `iarnet node migrate` has written, and do not override database_url.",
+            hint="Use the configuration file that `iarnet node migrate` has written. Do not override database_url.",
         )
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

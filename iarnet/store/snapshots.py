@@ -31,7 +31,16 @@ from iarnet.store.columns import UtcDateTime
 from iarnet.store.database import format_database_url, translate_database_errors
 from iarnet.store.environment_links import renew_restored_previews
 from iarnet.store.schema_upgrade import read_schema_revision, upgrade_schema
-from iarnet.store.tables import apps, change_log, file_sets, installation, leader_lease, metadata, node_processes, volumes
+from iarnet.store.tables import (
+    apps,
+    change_log,
+    file_sets,
+    installation,
+    leader_lease,
+    metadata,
+    node_processes,
+    volumes,
+)
 
 _SKIPPED_TABLES = ("alembic_version", change_log.name, node_processes.name)
 # A row may hold a chunk of a task's files.

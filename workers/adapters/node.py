@@ -113,9 +113,7 @@ async def open_node_adapters(
     )
     stack.push_async_callback(tasks.janitor.aclose)
     notify_group = partial(notify_group_workflow, client, node)
-    groups = GroupService(
-        store, tasks.dispatcher, network.calls, network, notify_group, clock=clock
-    )
+    groups = GroupService(store, tasks.dispatcher, network.calls, network, notify_group, clock=clock)
     await groups.table.load()
 
     control = NodeControl(local, client, sharing, peer_providers, inference.catalog)

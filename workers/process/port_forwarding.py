@@ -4,16 +4,16 @@ TLS is not terminated here. See decision 0344.
 """
 
 import asyncio
-from collections.abc import Callable
-from contextlib import ExitStack, closing, suppress
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, closing, suppress
 from functools import partial
 
 from iarnet.config.sections import SocketAddress, parse_address
 from iarnet.config.settings import Settings
+from iarnet.errors import PortTaken
 from iarnet.models.node_process import NodeProcess, ProcessTable
 
 _WILDCARDS = ("", "0.0.0.0", "::")
-_CHECK_INTERVAL_S = 1.0
 _CONNECT_TIMEOUT_S = 5.0
 _MAX_CONNECTIONS = 1024
 _CHUNK_BYTES = 1 << 16
@@ -35,25 +35,28 @@ def find_forwarding_host(own: NodeProcess, table: ProcessTable) -> str:
     return "" if parse_address(own.address).host in hosts.values() else hosts.get(table.lease.holder, "")
 
 
-async def forward_ports(addresses: list[SocketAddress], find_host: Callable[[], str]) -> None:
-    """Forward each address to the same port of `find_host()` until cancelled. Without a host, the ports are free."""
-    while True:
-        host = find_host()
-        connections: set[asyncio.Task[None]] = set()
-        unbound = list(addresses) if host else []
-        try:
-            with ExitStack() as servers:
-                while find_host() == host:
-                    for address in tuple(unbound):
-                        accept = partial(_accept, address._replace(host=host), connections)
-                        with suppress(OSError):  # the port is in use
-                            servers.enter_context(closing(await asyncio.start_server(accept, *address)))
-                            unbound.remove(address)
-                    await asyncio.sleep(_CHECK_INTERVAL_S)
-        finally:
-            for task in connections:
-                task.cancel()
-            await asyncio.gather(*connections, return_exceptions=True)
+@asynccontextmanager
+async def forward_ports(addresses: list[SocketAddress], host: str) -> AsyncIterator[None]:
+    """Forward each address to the same port of `host` during the block, and end all connections afterward.
+
+    Raises:
+        PortTaken: An address cannot be bound.
+    """
+    connections: set[asyncio.Task[None]] = set()
+    try:
+        with ExitStack() as servers:
+            for address in addresses:
+                accept = partial(_accept, address._replace(host=host), connections)
+                try:
+                    servers.enter_context(closing(await asyncio.start_server(accept, *address)))
+                except OSError as error:
+                    message = f"Cannot listen on {address} to forward members to the leader: {error.strerror}."
+                    raise PortTaken(message, where=str(address), hint="Free the port.") from error
+            yield
+    finally:
+        for task in connections:
+            task.cancel()
+        await asyncio.gather(*connections, return_exceptions=True)
 
 
 def _accept(

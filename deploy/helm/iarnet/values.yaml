@@ -1,6 +1,6 @@
 # See docs/how-to/install-on-kubernetes.md.
 
-# More than one replica requires external.temporalAddress and external.existingSecret.
+# The replicas are one node, and any of them can lead it. More than one requires `external`.
 replicaCount: 1
 
 image:
@@ -12,7 +12,9 @@ imagePullSecrets: []
 service:
   type: ClusterIP
   port: 8083
+  # Other members of a network reach the leader on these two ports, through any replica.
   grpcPort: 50051
+  joinPort: 50052
 
 ingress:
   enabled: false
@@ -41,7 +43,7 @@ persistence:
   size: 10Gi
   storageClass: ""
 
-# Servers that replace the volume, except for the files of tasks.
+# Servers that replace the volume, except for the files of tasks and the backup target `local`.
 external:
   # HOST:PORT of a Temporal frontend.
   temporalAddress: ""
@@ -52,9 +54,9 @@ external:
   temporalUiImage: temporalio/ui:2.54.1
   # A Secret with the keys database-url (postgresql://...), secrets.key and token.
   existingSecret: ""
-  # A ReadWriteMany claim for the uploads and outputs of tasks. Without it, each replica gets a volume as in
-  # `persistence`, and cannot read the files of the others.
-  taskFilesClaim: ""
+  # A ReadWriteMany claim for those files. Without it, each replica gets a volume as in `persistence`, and a new
+  # leader cannot read the files of the former.
+  sharedClaim: ""
 
 rbac:
   # Also grant read access to nodes and to all pods, from which placement computes the free capacity,
@@ -63,4 +65,5 @@ rbac:
 
 nodeSelector: {}
 tolerations: []
+# By default, replicas prefer different machines.
 affinity: {}

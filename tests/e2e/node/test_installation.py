@@ -341,7 +341,13 @@ def test_replicas_share_an_external_temporal_and_postgresql(installation: Instal
     for cli in (first, second):
         assert "index.html" in cli("logs", "replicated", "-c", "front")
 
+    # The data directories are new afterward, and each pod has led in turn.
+    first("network", "create")
+    member = json.loads(second("--json", "network", "show"))
     installation.helm_upgrade(**values, resources={"limits": {"memory": "3Gi"}})
+    for cli in (first, second):
+        shown = json.loads(cli("--json", "network", "show"))
+        assert (shown["node_id"], shown["role"]) == (member["node_id"], "admin")
     port = installation.kubectl("get", "service/iarnet", "-o=jsonpath={.spec.ports[0].nodePort}")
     apps = f"http://{installation.kube.node_address}:{port}/api/v1/apps"
     assert "replicated" in until(
@@ -407,9 +413,9 @@ def test_chart_routes_its_ingress_to_the_service() -> None:
 
 
 @pytest.mark.parametrize("claim", ["", "shared"])
-def test_chart_keeps_the_files_of_tasks_on_a_volume_beside_an_external_database(claim: str) -> None:
+def test_chart_keeps_task_files_and_backups_on_a_volume_beside_an_external_database(claim: str) -> None:
     programs = run(sys.executable, ROOT / "tools" / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
-    external = {"temporalAddress": "t:7233", "existingSecret": "keys", "temporalSecret": "t", "taskFilesClaim": claim}
+    external = {"temporalAddress": "t:7233", "existingSecret": "keys", "temporalSecret": "t", "sharedClaim": claim}
 
     text = run(Path(programs) / "helm", "template", CHART, f"--set-json=external={json.dumps(external)}")
 
@@ -417,7 +423,7 @@ def test_chart_keeps_the_files_of_tasks_on_a_volume_beside_an_external_database(
     pod = spec["template"]["spec"]
     environ = {each["name"]: each.get("value") for each in pod["containers"][0]["env"]}
     mounts = {Path(each["mountPath"]): each["name"] for each in pod["containers"][0]["volumeMounts"]}
-    volume = mounts[Path(environ["IARNET_TASKS__DIRECTORY"]).parent]
+    (volume,) = {mounts[Path(environ[f"IARNET_{key}__DIRECTORY"]).parent] for key in ("TASKS", "BACKUPS")}
     shared = [each["persistentVolumeClaim"]["claimName"] for each in pod["volumes"] if each["name"] == volume]
     own = [each["metadata"]["name"] for each in spec.get("volumeClaimTemplates", ())]
     assert (shared, own) == (([claim], []) if claim else ([], [volume]))

@@ -85,28 +85,19 @@ def test_follower_forwards_only_from_a_machine_of_its_own(tmp_path: Path) -> Non
     assert list_member_addresses(Settings(data_dir=tmp_path, peer_listen_addr="10.0.0.2:50051")) == []
 
 
-async def test_forwarded_connection_ends_with_the_leader() -> None:
+async def test_forwarded_connection_ends_with_the_forwarding() -> None:
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write((await reader.readline()).upper())
         await reader.read()
         writer.close()
 
-    hosts = ["127.0.0.1"]
-    async with await asyncio.start_server(answer, hosts[0], 0) as leader, asyncio.timeout(30):
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as leader, asyncio.timeout(30):
         address = SocketAddress("127.0.0.2", leader.sockets[0].getsockname()[1])
-        forwarding = asyncio.create_task(forward_ports([address], lambda: hosts[0]))
-        while True:
-            try:
-                reader, writer = await asyncio.open_connection(*address)
-                break
-            except ConnectionRefusedError:
-                await asyncio.sleep(0.01)
-        writer.write(b"hello\n")
-        assert await reader.readline() == b"HELLO\n"
-        hosts[0] = ""
+        async with forward_ports([address], "127.0.0.1"):
+            reader, writer = await asyncio.open_connection(*address)
+            writer.write(b"hello\n")
+            assert await reader.readline() == b"HELLO\n"
         assert await reader.read() == b""
         writer.close()
         with pytest.raises(ConnectionRefusedError):
             await asyncio.open_connection(*address)
-        forwarding.cancel()
-        await asyncio.wait([forwarding])

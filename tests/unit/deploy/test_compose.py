@@ -13,7 +13,7 @@ from compose_spec import PyCompose
 from iarnet.config.settings import Settings, load_settings
 from tests.support import postgres
 from tests.support.node.topology import FILE, ROOT, load_compose_file
-from workers.process import node_mode, roles
+from workers.process import roles
 from workers.temporal import embedded_server
 
 SERVICES = load_compose_file()["services"]
@@ -27,14 +27,12 @@ def test_it_is_a_compose_file() -> None:
     parsed = PyCompose.from_json(json.dumps(load_compose_file()))
     assert set(SERVICES) == {
         "credentials",
-        "temporal-proxy",
         "postgresql",
         "temporal-schema",
         "temporal",
         "temporal-ui",
         "api",
         "worker",
-        "runner",
     }
     assert len(parsed) == len(SERVICES)
 
@@ -78,7 +76,7 @@ def test_postgresql_is_the_version_of_the_tests() -> None:
 
 
 def test_image_tags_match_project_version() -> None:
-    assert tag("api") == tag("worker") == tag("runner") == version("iarnet")
+    assert tag("api") == tag("worker") == version("iarnet")
 
 
 def settings_of(service: str, home: Path) -> Settings:
@@ -89,20 +87,21 @@ def settings_of(service: str, home: Path) -> Settings:
     return roles.apply_process_role(load_settings(None, {"HOME": str(home), **environ}, {}).settings, role)
 
 
-@pytest.mark.parametrize("service", ["api", "temporal-proxy", "worker", "runner"])
+@pytest.mark.parametrize("service", ["api", "worker"])
 def test_service_settings_are_valid(service: str, tmp_path: Path) -> None:
     settings = settings_of(service, tmp_path)
     assert settings.shares_store
     assert str(settings.secrets.key_file).startswith("/keys/")
 
 
-def test_only_the_named_worker_claims_providers(tmp_path: Path) -> None:
-    assert "IARNET_NODE_NAME" in SERVICES["worker"]["environment"]
-    assert "IARNET_NODE_NAME" not in SERVICES["runner"]["environment"], "all of them would have the same"
-    assert [node_mode.can_own_providers(settings_of(service, tmp_path)) for service in ("worker", "runner")] == [
-        True,
-        False,
-    ]
+def test_two_workers_can_lead_with_the_same_files(tmp_path: Path) -> None:
+    worker, settings = SERVICES["worker"], settings_of("worker", tmp_path)
+    assert worker["deploy"]["replicas"] == 2
+    assert not worker.keys() & {"ports", "network_mode", "hostname", "container_name"}
+    mounts = {Path(target): source for source, target, *_ in (each.split(":") for each in worker["volumes"])}
+    paths = settings.secrets.key_file, settings.token_file, settings.task_file_storage.directory, settings.backup_dir
+    assert {mounts[path.parent] for path in paths} <= load_compose_file()["volumes"].keys()
+    assert Path("/var/lib/iarnet") not in mounts, "each process locks its data directory"
 
 
 def test_mounted_and_built_paths_exist() -> None:
@@ -125,7 +124,7 @@ def test_there_is_no_default_password() -> None:
 
 def test_ui_server_reaches_temporal_only_through_the_proxy() -> None:
     ui = SERVICES["temporal-ui"]
-    assert (ui["environment"]["TEMPORAL_ADDRESS"], ui.keys() & {"ports", "volumes"}) == ("temporal-proxy:7233", set())
+    assert (ui["environment"]["TEMPORAL_ADDRESS"], ui.keys() & {"ports", "volumes"}) == ("api:7233", set())
     assert ui["image"] in (ROOT / "deploy" / "helm" / "iarnet" / "values.yaml").read_text()
     assert f"ui-server/v2 v{tag('temporal-ui')}" in (ROOT / "tools" / "setup" / "temporal-ui" / "go.mod").read_text()
 
@@ -140,7 +139,7 @@ def test_image_copies_every_package() -> None:
 
 def test_services_share_the_settings_used_in_tests() -> None:
     keys = {"IARNET_TEMPORAL__ADDRESS", "IARNET_DATABASE_URL", "IARNET_SECRETS__KEY_FILE", "IARNET_TOKEN_FILE"}
-    assert all(keys <= set(SERVICES[service]["environment"]) for service in ("api", "worker", "runner"))
+    assert all(keys <= set(SERVICES[service]["environment"]) for service in ("api", "worker"))
     token, key = "IARNET_TOKEN_FILE", "IARNET_SECRETS__KEY_FILE"
     files = {
         (s["environment"][token], s["environment"][key]) for s in SERVICES.values() if "build" in s and "command" in s

@@ -1,5 +1,5 @@
 {{- define "iarnet.name" -}}
-{{- /* A pod's name is its node's name, which has at most 40 characters. */ -}}
+{{- /* A pod's name is its process's name, which has at most 40 characters. */ -}}
 {{- ternary .Release.Name (printf "%s-iarnet" .Release.Name) (contains "iarnet" .Release.Name) | trunc 36 | trimSuffix "-" -}}
 {{- end -}}
 
@@ -29,16 +29,19 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and $external.temporalSecret (not $external.temporalAddress) -}}
 {{- fail "The embedded Temporal needs no credentials. Set external.temporalAddress, or remove external.temporalSecret." -}}
 {{- end -}}
-{{- if and .Values.external.taskFilesClaim (not .Values.external.existingSecret) -}}
-{{- fail "A single node keeps the files of tasks on its volume. Remove external.taskFilesClaim." -}}
+{{- if and .Values.external.sharedClaim (not .Values.external.existingSecret) -}}
+{{- fail "A single node keeps all files on its volume. Remove external.sharedClaim." -}}
 {{- end -}}
 {{- if or (hasKey $temporal "port") (hasKey $temporal "ui_port") -}}
 {{- fail "The chart sets Temporal's ports itself. Remove config.settings.temporal.port and ui_port." -}}
 {{- end -}}
+{{- if dig "network" "join_listen_addr" "" .Values.config.settings | regexMatch ":" -}}
+{{- fail "The chart sets the join port itself. Remove config.settings.network.join_listen_addr, or set it to none." -}}
+{{- end -}}
 {{- if and .Values.ingress.enabled (not .Values.ingress.hosts) -}}
 {{- fail "An Ingress needs a host. Set ingress.hosts, or set ingress.enabled to false." -}}
 {{- end -}}
-{{- range $key := list "mode" "resource_limits" "listen_addr" "peer_listen_addr" "data_dir" "node_name" -}}
+{{- range $key := list "mode" "resource_limits" "listen_addr" "peer_listen_addr" "internal_listen_addr" "data_dir" "node_name" -}}
 {{- if hasKey $.Values.config.settings $key -}}
 {{- fail (printf "The chart sets %s itself. Remove config.settings.%s." $key $key) -}}
 {{- end -}}

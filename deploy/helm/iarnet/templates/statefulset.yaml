@@ -2,7 +2,7 @@
 {{- $external := .Values.external -}}
 {{- $hasUiServer := and $external.temporalAddress $external.temporalUiImage -}}
 {{- $image := printf "%s:%s" .Values.image.repository .Values.image.tag -}}
-# A StatefulSet, because a node's name must be permanent, and two processes must never open one data directory.
+# A StatefulSet, because two processes must never open one data directory. The first pod names the node.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -24,7 +24,18 @@ spec:
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
+      {{- if or .Values.affinity (not $external.existingSecret) }}
       affinity: {{ toJson .Values.affinity }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "iarnet.selector" . | nindent 20 }}
+      {{- end }}
       # The node refuses a key file that its group can read, so the volume's permissions are set only once.
       securityContext:
         runAsNonRoot: true
@@ -69,6 +80,8 @@ spec:
             - {name: IARNET_SECRETS__KEY_FILE, value: /keys/secrets.key}
             - {name: IARNET_TOKEN_FILE, value: /keys/token}
             - {name: IARNET_TASKS__DIRECTORY, value: /var/lib/iarnet-files/tasks}
+            - {name: IARNET_BACKUPS__DIRECTORY, value: /var/lib/iarnet-files/backups}
+            - {name: IARNET_INTERNAL_LISTEN_ADDR, value: ":8443"}
             - name: IARNET_DATABASE_URL
               valueFrom: {secretKeyRef: {name: {{ $external.existingSecret | quote }}, key: database-url}}
             {{- end }}
@@ -78,6 +91,10 @@ spec:
           ports:
             - {name: http, containerPort: 8083}
             - {name: grpc, containerPort: 50051}
+            - {name: join, containerPort: 50052}
+            {{- if $external.existingSecret }}
+            - {name: internal, containerPort: 8443}
+            {{- end }}
             - {name: temporal, containerPort: 7233}
             - {name: temporal-ui, containerPort: 8233}
           startupProbe:
@@ -139,10 +156,10 @@ spec:
         - {name: keys, emptyDir: {medium: Memory}}
         - {name: secret, secret: {secretName: {{ $external.existingSecret | quote }}}}
         {{- end }}
-        {{- with $external.taskFilesClaim }}
+        {{- with $external.sharedClaim }}
         - {name: task-files, persistentVolumeClaim: {claimName: {{ . | quote }}}}
         {{- end }}
-  {{- if not $external.taskFilesClaim }}
+  {{- if not $external.sharedClaim }}
   volumeClaimTemplates:
     - metadata: {name: {{ ternary "data" "task-files" (empty $external.existingSecret) }}}
       spec:
