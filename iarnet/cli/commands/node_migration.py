@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -97,8 +97,8 @@ def migrate_node(
     )
 
 
-def _parse_options(current: Settings, options: list[str] | None) -> dict[str, Any]:
-    flags: dict[str, Any] = dict(parse_key_values(options, "--option"))
+def _parse_options(current: Settings, options: list[str] | None) -> dict[str, object]:
+    flags: dict[str, object] = dict(parse_key_values(options, "--option"))
     if other := next((key for key in flags if not key.startswith("temporal.")), None):
         hint = "Pass only temporal.* keys, and set others in the configuration file."
         raise InvalidInput(f"A migration does not change `{other}`.", where="--option", hint=hint)
@@ -144,7 +144,7 @@ def _require_own_node(directory: Path) -> None:
         raise Forbidden("The node belongs to another user.", where=str(directory), hint="Run this as that user.")
 
 
-def _require_effective(loaded: LoadedSettings, file: Path, values: dict[str, Any]) -> None:
+def _require_effective(loaded: LoadedSettings, file: Path, values: dict[str, object]) -> None:
     """Raise unless the node's next start would take `values` from `file`."""
     from workers.process.migration_lock import describe_config_source, read_config_source
 
@@ -203,7 +203,7 @@ def _stop_node(session: CliSession, settings: Settings, request_restart: Callabl
         yield pid is not None
 
 
-def _switch(session: CliSession, current: Settings, target: Settings, file: Path, values: dict[str, Any]) -> int:
+def _switch(session: CliSession, current: Settings, target: Settings, file: Path, values: dict[str, object]) -> int:
     """Copy the store and return its number of rows. The node has moved once its configuration file is replaced."""
     import asyncio
 

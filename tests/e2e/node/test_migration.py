@@ -79,13 +79,14 @@ def test_node_moves_while_it_serves_and_a_second_process_takes_over(
     node.ok("network", "create")
     user_token = add_user_over_http(node.url, node.token, "ada", "viewer", "vision")
     member, config = node.api("GET", "/api/v1/network").json(), node.data / "config.yaml"
+    audited = node.api("GET", "/api/v1/audit?action=user").json()["records"]
     until(lambda: fetch(node) == "ok\n", "the domain answers")
 
     def assert_intact(process: NodeProcess) -> None:
         assert process.api("GET", "/api/v1/projects/vision", headers=bearer(user_token)).is_success
         assert process.api("POST", "/api/auth/login", {"username": "ada", "password": PASSWORD}).is_success
         assert process.api("POST", "/api/v1/audit/verify", {}).json()["intact"]
-        assert "user.create" in process.api("GET", "/api/v1/audit?action=user").text
+        assert process.api("GET", "/api/v1/audit?action=user").json()["records"] == audited != []
         shown, kept = process.api("GET", "/api/v1/network").json(), ("node_id", "name", "network_id", "role")
         assert [shown[key] for key in kept] == [member[key] for key in kept]
 

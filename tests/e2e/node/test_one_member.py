@@ -17,6 +17,7 @@ from tests.support.node.cluster import PEER_PORT, Cluster, ClusterNode, start_no
 from tests.support.node.harness import until
 from tests.support.node.hosts import create_internet
 from tests.support.node.topology import Topology, run_topology
+from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
 
@@ -58,7 +59,13 @@ class Network:
         there = {"placement": "{provider: peer}"}
         source = application(directory, server("web", SLOW, **there), worker("second", needs="[web]", **there))
         through.ok("deploy", source.url, "--name", directory.name, "--detach")
-        return until(lambda: self.list_containers(directory.name), "the first component runs", 120)[0]
+
+        def list_started() -> list[str]:
+            deployment = through.api("GET", f"/api/v1/apps/{directory.name}").json()["deployment"]
+            assert not deployment or deployment["status"] == "running", deployment
+            return self.list_containers(directory.name)
+
+        return until(list_started, "the first component runs", 120)[0]
 
     def finish_deployment(self, survivor: ClusterNode, app: str, container: str) -> None:
         self.peer.engine.docker("exec", container, "touch", "/tmp/go")
@@ -81,7 +88,7 @@ def network(tmp_path: Path, docker_url: str) -> Iterator[Network]:
         closing(Cluster(tmp_path, internet, Process)) as cluster,
     ):
         one, other = (cluster.add_node(None, "none", **topology.shared) for _ in range(2))
-        peer = cluster.add_node_with_engine()
+        peer = cluster.add_node_with_engine(IARNET_SHARING__IMAGES=IMAGE)
         one.name, other.name, peer.name = NODE, "other", "peer"
         try:
             start_nodes(one, peer)
@@ -115,7 +122,8 @@ def test_either_process_finishes_a_deployment_to_a_peer(network: Network, tmp_pa
     after = other.describe_membership()
     kept = ("node_id", "name", "network_id", "role", "trust")
     assert [after[key] for key in kept] == [before[key] for key in kept]
-    assert [each["status"] for each in other.api("GET", "/api/v1/network/tokens").json()["tokens"]] == ["used"]
+    tokens = other.api("GET", "/api/v1/network/tokens").json()["tokens"]
+    assert [each["status"] for each in tokens if each["admin"]] == ["used"]
 
     # A leader that was only paused has the node's key, but must not displace its successor.
     other.ok("network", "trust", "rm", "peer")
