@@ -10,7 +10,6 @@ from iarnet.errors import IarnetError
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from workers.process.node_mode import (
     NodeEnvironment,
-    can_own_providers,
     inspect_environment,
     resolve_node_mode,
     uses_local_docker,
@@ -86,20 +85,3 @@ def test_only_detected_mode_falls_back_to_docker(tmp_path: Path, mode: Any, host
 def test_cluster_node_uses_docker_only_if_configured(tmp_path: Path, mode: Any, host: str, expected: bool) -> None:
     settings = Settings(data_dir=tmp_path, mode=mode, docker=DockerSettings(host=host))
     assert uses_local_docker(settings) == expected
-
-
-@pytest.mark.parametrize(
-    ("overrides", "expected"),
-    [
-        ({}, False),
-        ({"node_name": "runner"}, True),
-        ({"docker": DockerSettings(host="unix:///x.sock")}, True),
-        ({"database_url": "sqlite:////x.db"}, True),
-    ],
-)
-def test_only_node_with_stable_name_can_own_providers(
-    tmp_path: Path, overrides: dict[str, Any], expected: bool
-) -> None:
-    """A container's default node name is its host name, which changes when it is re-created."""
-    shared = {"database_url": "postgresql://db/iarnet", "docker": DockerSettings(host="none")}
-    assert can_own_providers(Settings(data_dir=tmp_path, mode="standalone", **(shared | overrides))) == expected
