@@ -16,6 +16,7 @@ from tests.support.node.harness import until
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(2400)]
 
 APP, NAME, WITHIN_S = "diary", "entries", 240
+HELPER_IMAGE = "python:3.13-slim"
 CLIENT = worker(
     "web",
     image="'postgres:15'",
@@ -82,8 +83,8 @@ class Site:
         texts = [self.controller.cli("status", NAME).out, self.controller.cli("apps", "events", NAME).out[-5000:]]
         for node in self.hosts.values():
             texts.append(f"--- {node.name}\n{node.tail(12)}")
-            for name in [] if node.is_dead else node.list_containers(NAME, stopped=True):
-                assert node.engine
+            listing = ("ps", "--all", f"--filter=label=iarnet.app={NAME}", "--format={{.Names}}")
+            for name in [] if node.is_dead else node.engine.docker(*listing).split():
                 argv = ["docker", "--host", node.engine.url, "logs", "--tail=30", name]
                 done = subprocess.run(argv, capture_output=True, text=True, timeout=60, check=False)
                 texts.append(f"--- {name}\n{done.stdout}{done.stderr}")
@@ -95,7 +96,9 @@ def test_database_keeps_its_rows_through_every_change_of_members(
 ) -> None:
     with create_cluster(tmp_path / "nodes") as cluster:
         site = Site(
-            cluster, tmp_path, dict(zip(("local-docker", "n2", "n3"), start_postgres_hosts(cluster), strict=True))
+            cluster,
+            tmp_path,
+            dict(zip(("local-docker", "n2", "n3"), start_postgres_hosts(cluster, HELPER_IMAGE), strict=True)),
         )
         for step in (grow, drain, replace, shrink, recover):
             began = time.monotonic()
@@ -118,11 +121,12 @@ def grow(site: Site) -> None:
     site.run("resources", "set", NAME, "--replicas=3", "--set=replace_after=5s")
     assert sorted(site.locate().values()) == ["member-1", "member-2", "member-3"]
     assert site.locate()["n3"] == "member-1"
+    until(lambda: "point of failure" not in site.run("status", NAME), "a standby could adopt it")
 
 
 def drain(site: Site) -> None:
     assert "no spare machine" in " ".join(site.controller.cli("providers", "drain", "n3", "--dry-run").out.split())
-    site.hosts["n4"] = n4 = site.cluster.add_node_with_engine(images=POSTGRES_HOST_IMAGES)
+    site.hosts["n4"] = n4 = site.cluster.add_node_with_engine(images={*POSTGRES_HOST_IMAGES, HELPER_IMAGE})
     n4.name = "n4"
     start_nodes(n4)
     tag_postgres_image(n4)
