@@ -103,3 +103,13 @@ def test_adopter_starts_a_missing_singleton_only_if_no_member_is_silent() -> Non
     assert (waiting.component, waiting.to_error().where) == ("only", "old")
     assert Takeover().find_waiting(found, (), ()) == []
     assert Takeover(frozenset({"only"}), ("old",)).find_waiting(found, (), ()) == []
+
+
+def test_replicated_resource_is_no_single_point_of_failure() -> None:
+    bindings = [
+        {"binding": {"app": "shop", "resource": name, "created_at": NOW, "created_by": "me"}} for name in ("a", "b")
+    ]
+    bound = Revision.model_validate(dict(revision(component())) | {"bindings": bindings})
+    assert [each.message for each in list_component_failure_points(bound, {}, replicated=["a"])] == [
+        "The resource b is not replicated."
+    ]
