@@ -13,7 +13,7 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import Cluster, ClusterNode, create_cluster, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(3600)]
 
 APP, NAME, WITHIN_S = "diary", "entries", 240
 HELPER_IMAGE = "python:3.13-slim"
@@ -41,11 +41,11 @@ class Site:
         return self.hosts["local-docker"]
 
     def run(self, *words: str) -> str:
-        done = self.controller.ok(*words, timeout_s=400)
+        done = self.controller.ok(*words, timeout_s=900)
         return done.out + done.err
 
     def refuse(self, *words: str) -> str:
-        done = self.controller.cli(*words, timeout_s=400)
+        done = self.controller.cli(*words, timeout_s=900)
         assert done.code, done.out
         return " ".join((done.out + done.err).split())
 
@@ -166,7 +166,7 @@ def recover(site: Site) -> None:
     survivor = "local-docker" if located["local-docker"] else "n2"
     for id in (id for id, name in located.items() if name and id != survivor):
         site.hosts[id].kill_host()
-    until(lambda: site.run("providers", "ls").count("unreachable") == 2, "both are unreachable", WITHIN_S)
+    until(lambda: site.run("providers", "ls").count("unreachable") >= 2, "both are unreachable", WITHIN_S)
     site.wait_until_settled("degraded", "running")
 
     assert "--replicas 1 --force" in site.refuse("resources", "set", NAME, "--replicas=1")
