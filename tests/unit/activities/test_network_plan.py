@@ -345,7 +345,7 @@ async def test_failover_calls_no_lost_provider_and_still_serves_what_waits_there
 def replicate(providers: str) -> list[tuple[Component, str]]:
     """Return `db` as the address of one member on each of the providers."""
     names = tuple(f"m{n}" for n in range(len(providers)))
-    quorum = QuorumMember(group="db", wait=(), step_down=(), leave=())
+    quorum = QuorumMember(group="db", status=(), wait=(), step_down=(), leave=(), promote=())
     backends = PortBackends(components=names, port=5432, check_port=8008, check_path="/primary")
     port = Port(port=5432, protocol="tcp", publish="auto", backends=backends)
     member = DB.model_copy(update={"aliases": (), "quorum": quorum})
