@@ -53,6 +53,7 @@ STREAMS = {"asyncio.open_connection", "asyncio.open_unix_connection", "grpc.aio.
 CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/apps/smoke_test/visit.py", "visit_site"): "its transport sets the timeouts",
     ("api/internal/engine_relay.py", "_connect_engine"): "runs inside a timeout block",
+    ("workers/process/port_forwarding.py", "_forward"): "connects inside a timeout block; the leader ends idle ones",
     ("api/rpc/listener.py", "_forward"): "connects to this process; the gRPC server ends idle connections",
     ("iarnet/providers/kubernetes/traffic_admission.py", "_try_connect"): "runs inside a timeout block",
     ("iarnet/data/backups/targets.py", "_require_reachable"): "runs inside a timeout block",

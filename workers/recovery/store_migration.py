@@ -4,11 +4,11 @@ from contextlib import aclosing
 from functools import partial
 from pathlib import Path
 
-from sqlalchemy import make_url
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy import URL, make_url
+from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from iarnet.config.settings import Settings
-from iarnet.errors import Conflict, InvalidConfig, NotFound, StoreUnavailable
+from iarnet.errors import Conflict, InvalidConfig, InvalidInput, NotFound, StoreUnavailable
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.store.base import Clock
 from iarnet.store.database import format_database_url
@@ -22,6 +22,27 @@ from workers.temporal.client import connect_temporal
 def locate_sqlite_file(settings: Settings) -> Path:
     """Return the file of a node on SQLite."""
     return Path(make_url(settings.database_url).database or "")
+
+
+def parse_target_url(current: Settings, text: str) -> URL:
+    """Parse the URL of the database to move to.
+
+    Raises:
+        InvalidInput: It is not that of a PostgreSQL database.
+        Conflict: The node already uses another one.
+    """
+    try:
+        url = make_url(text)
+    except (ArgumentError, ValueError):
+        url = None
+    if url is None or url.get_backend_name() not in ("postgresql", "postgres"):
+        hint = "Write postgresql://USER@HOST/NAME."
+        raise InvalidInput("This is not the URL of a PostgreSQL database.", where="DATABASE_URL", hint=hint)
+    used = make_url(current.database_url)
+    if current.shares_store and (used.host, used.port, used.database) != (url.host, url.port, url.database):
+        hint = "Move it with PostgreSQL's own tools, and then change database_url."
+        raise Conflict(f"The store is already in {format_database_url(used)}.", where="DATABASE_URL", hint=hint)
+    return url
 
 
 async def check_targets(current: Settings, target: Settings) -> None:

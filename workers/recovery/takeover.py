@@ -1,4 +1,4 @@
-"""What a leader does about a predecessor or successor that was not stopped, but paused or cut off."""
+"""A leader's handling of a predecessor or successor that was not stopped, but paused or cut off."""
 
 import asyncio
 from datetime import timedelta

@@ -113,21 +113,10 @@ def _parse_options(current: Settings, options: list[str] | None) -> dict[str, ob
 
 def _parse_url(session: CliSession, current: Settings, text: str, reads_password: bool) -> dict[str, str]:
     """Return the new `database_url`, or nothing if the node already uses that database."""
-    from sqlalchemy import make_url
-    from sqlalchemy.exc import ArgumentError
+    from workers.recovery.store_migration import parse_target_url
 
-    try:
-        url = make_url(text)
-    except (ArgumentError, ValueError):
-        url = None
-    if url is None or url.get_backend_name() not in ("postgresql", "postgres"):
-        hint = "Write postgresql://USER@HOST/NAME."
-        raise InvalidInput("This is not the URL of a PostgreSQL database.", where="DATABASE_URL", hint=hint)
+    url = parse_target_url(current, text)
     if current.shares_store:
-        used = make_url(current.database_url)
-        if (used.host, used.port, used.database) != (url.host, url.port, url.database):
-            hint = "Move it with PostgreSQL's own tools, and then change database_url."
-            raise Conflict(f"The store is already in {used}.", where="DATABASE_URL", hint=hint)
         return {}
     if reads_password:
         url = url.set(password=read_secret_value(session, "Password of the database"))

@@ -75,9 +75,7 @@ def test_unused_copy_is_replaced_and_a_used_one_is_not(url: str, tmp_path: Path)
     assert "postgresql" not in (data / "config.yaml").read_text()
 
 
-@pytest.mark.parametrize(
-    "text", ["", "temporal:\n  port: 1", '{"temporal": {"port": 1}}', "temporal: {address: a}"]
-)
+@pytest.mark.parametrize("text", ["", "temporal:\n  port: 1", '{"temporal": {"port": 1}}', "temporal: {address: a}"])
 def test_keys_are_set_in_any_style_of_file(text: str, tmp_path: Path) -> None:
     file = tmp_path / "config.yaml"
     before = {key: entry.value for key, entry in parse_config_file(file, text).items()}
