@@ -10,7 +10,7 @@ from temporalio.client import Client
 
 from activities import bindings as binding_activities
 from activities.bindings import BindingActivities
-from activities.node_selection import NodeSelectionActivities, standalone_node_selector
+from activities.node_selection import NodeSelectionActivities
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.data.bindings.commands import Server
 from iarnet.data.bindings.connections import describe_connection
@@ -36,7 +36,7 @@ async def harness(client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatc
             *(own.update_read_addresses, own.close_unused_paths, own.plan_binding_change),
             *(own.generate_password, own.finish_password_change, own.find_restart_obstacle),
             *(own.list_password_users, own.plan_password_restart),
-            NodeSelectionActivities(standalone_node_selector(NODE)).select_node,
+            NodeSelectionActivities(NODE).select_node,
         )
         return replace(groups, shared=[*groups.shared, *shared], node_local=[*groups.node_local, own.switch_password])
 
