@@ -109,7 +109,7 @@ async def list_node_events(
 ) -> EventList | StreamingResponse:
     """Return the joins, failures, returns, departures and revocations of peers; with `follow`, stream them.
 
-    Nodes that share a database share this log; `data.node` names the one that observed an event.
+    `data.node` names the node that observed an event.
     """
     after = max(after, int(last_event_id or 0))
     if follow:

@@ -36,7 +36,7 @@ class PruneResult(Value):
 async def prune_node(
     context: ContextDep, starter: StarterDep, runs: RunsDep, body: PruneBody = PruneBody()
 ) -> PruneResult:
-    """Apply the `retention` settings now, on every node that shares this store, and wait for the result."""
+    """Apply the `retention` settings now, and wait for the result."""
     run = await starter.prune(PruneRequest(node=context.node, dry_run=body.dry_run))
     report = await runs.result(run.workflow_id, run.run_id, PruneReport)
     return PruneResult(dry_run=body.dry_run, nodes=[report])

@@ -34,13 +34,11 @@ class TaskBuild(Value):
     """The build of a task's image. The elements of an array share it.
 
     Attributes:
-        node: The node that builds. Empty means the one that dispatches.
         commit: The commit that the source's ref named when the build began.
         image: The name of the image. Like `commit`, it is empty until the ref has been resolved.
         architectures: Those for which the image exists. Empty until it has been built.
     """
 
-    node: str = ""
     commit: str = ""
     image: str = ""
     architectures: tuple[str, ...] = ()
