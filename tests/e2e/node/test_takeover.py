@@ -42,8 +42,16 @@ class Node:
         """Return the leader and the follower, once the leader's API answers."""
         name = until(self.topology.find_leader, "a process leads")
         leader, follower = sorted(self.processes, key=lambda each: each.name != name)
-        until(lambda: leader.is_responding, "the leader answers")
+        self.wait_until_leading(leader)
         return leader, follower
+
+    def wait_until_leading(self, process: FullProcess) -> None:
+        """Wait until a process has started as the leader. Its API answers as a follower's before that."""
+
+        def has_started() -> bool:
+            return process.log.read_text().rpartition('"leads": ')[2].startswith("true") and process.is_responding
+
+        until(lambda: self.topology.find_leader() == process.name and has_started(), f"{process.name} leads")
 
     def begin_deployment(self, leader: FullProcess, directory: Path) -> str:
         """Start a deployment that waits for `finish_deployment`, and return the UID of its first pod."""
@@ -61,7 +69,7 @@ class Node:
         began = time.monotonic()
         [pod] = (each["metadata"] for each in list_objects(self.cluster, survivor, app, "pods"))
         self.cluster.kubectl("exec", "--namespace", pod["namespace"], pod["name"], "--", "touch", "/tmp/go")
-        until(lambda: self.topology.find_leader() == survivor.name and survivor.is_responding, "the survivor leads")
+        self.wait_until_leading(survivor)
         led_s, deployment = time.monotonic() - began, wait_for_deployment(survivor, app)
         print(
             f"{app}: a leader answered after {led_s:.1f} s, and had finished after {time.monotonic() - began:.1f} s"
@@ -152,7 +160,7 @@ def test_paused_leader_is_fenced(node: Node, repositories: Path) -> None:
     assert list_versions(node, follower, "paused") == before
 
     assert follower.down() == 0
-    until(lambda: node.topology.find_leader() == leader.name and leader.is_responding, "it leads again")
+    node.wait_until_leading(leader)
     leader.ok("apps", "stop", "paused")
     node.assert_access_is_intact(leader)
 
@@ -197,7 +205,8 @@ def test_restart_of_postgresql_ends_no_controller(node: Node, repositories: Path
         assert list_controllers(leader) == controllers != set()
         # The follower's election has survived too.
         leader.kill()
-        until(lambda: node.topology.find_leader() == follower.name and follower.is_responding, "it takes over")
+        node.wait_until_leading(follower)
+        assert follower.down() == 0
     finally:
         server.kill()
 
