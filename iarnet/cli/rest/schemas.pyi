@@ -3581,7 +3581,6 @@ class StrandedWork(TypedDict):
 
 @final
 class TaskBuild(TypedDict):
-    node: NotRequired[str]
     commit: NotRequired[str]
     image: NotRequired[str]
     architectures: NotRequired[list[str]]

@@ -1352,7 +1352,7 @@ export interface paths {
          * List or follow node events
          * @description Return the joins, failures, returns, departures and revocations of peers; with `follow`, stream them.
          *
-         *     Nodes that share a database share this log; `data.node` names the one that observed an event.
+         *     `data.node` names the node that observed an event.
          */
         get: operations["listNodeEvents"];
         put?: never;
@@ -2599,7 +2599,7 @@ export interface paths {
         put?: never;
         /**
          * Remove expired images, commits and records
-         * @description Apply the `retention` settings now, on every node that shares this store, and wait for the result.
+         * @description Apply the `retention` settings now, and wait for the result.
          */
         post: operations["pruneNode"];
         delete?: never;
@@ -23183,17 +23183,11 @@ export interface components {
          * @description The build of a task's image. The elements of an array share it.
          *
          *     Attributes:
-         *         node: The node that builds. Empty means the one that dispatches.
          *         commit: The commit that the source's ref named when the build began.
          *         image: The name of the image. Like `commit`, it is empty until the ref has been resolved.
          *         architectures: Those for which the image exists. Empty until it has been built.
          */
         TaskBuild: {
-            /**
-             * Node
-             * @default
-             */
-            node: string;
             /**
              * Commit
              * @default
