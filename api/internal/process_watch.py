@@ -37,7 +37,6 @@ class ProcessWatch:
         self.controller = Controller(
             "process-watch",
             self.refresh,
-            scope="process",
             interval_s=HEARTBEAT_INTERVAL_S,
             expected_errors=(StoreUnavailable,),
         )

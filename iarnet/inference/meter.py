@@ -47,9 +47,7 @@ class UsageMeter:
         self._unconfirmed: dict[TokenKey, TokenCounts] = {}
         self._lock = asyncio.Lock()
         self._is_idle = False
-        self.controller = Controller(
-            "token-meter", self._reconcile, scope="process", interval_s=_FLUSH_INTERVAL_S, close=self._close
-        )
+        self.controller = Controller("token-meter", self._reconcile, interval_s=_FLUSH_INTERVAL_S, close=self._close)
 
     async def admit(self, caller: ModelCaller, model: str) -> None:
         """Count a request against the caller's limits, which all models share. A refused request does not count.

@@ -68,7 +68,6 @@ class ReplicaPool:
         self.controller = Controller(
             "model-checks",
             self._reconcile,
-            scope="process",
             interval_s=_MIN_PAUSE_S,
             wake_on={"resource"},
             on_notices=self._note_changes,

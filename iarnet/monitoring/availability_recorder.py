@@ -51,8 +51,8 @@ class AvailabilityRecorder:
         """The controllers that take the samples."""
         create = partial(Controller, starts_at_once=True, keeps_real_time=True)
         return (
-            create("availability", self.record_states, scope="store", interval_s=_STATE_INTERVAL_S),
-            create("request-counts", self.record_requests, scope="process", interval_s=_REQUEST_INTERVAL_S),
+            create("availability", self.record_states, interval_s=_STATE_INTERVAL_S),
+            create("request-counts", self.record_requests, interval_s=_REQUEST_INTERVAL_S),
         )
 
     async def record_states(self) -> None:

@@ -62,9 +62,7 @@ class HostMonitor:
                     usage = await self._measure(clock)
                 await store.usage.record_host(node, usage)
 
-        return Controller(
-            "host-history", record, scope="process", interval_s=settings.interval_s, starts_at_once=True
-        )
+        return Controller("host-history", record, interval_s=settings.interval_s, starts_at_once=True)
 
     async def _measure(self, clock: Clock) -> HostUsage:
         if self._latest:

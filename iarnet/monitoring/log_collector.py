@@ -56,7 +56,7 @@ class AppLogCollector:
             hosts = (each for each in providers.all() if each.info.runs_containers)
             return {each.info.id: partial(self._run_pass, each, interval_s) for each in hosts}
 
-        return Controller("log-retention", list_passes, scope="process", interval_s=interval_s)
+        return Controller("log-retention", list_passes, interval_s=interval_s)
 
     async def copy_new_lines(self, provider: Provider, instance: Instance) -> None:
         """Store the lines that an instance has written since its last stored one. Raises the provider's errors."""

@@ -26,7 +26,7 @@ class RetiredSecretCollector:
     @property
     def controller(self) -> Controller:
         """The controller that calls `collect`."""
-        return Controller("retired-secrets", self.collect, scope="store", interval_s=2 * IDLE_S)
+        return Controller("retired-secrets", self.collect, interval_s=2 * IDLE_S)
 
     async def collect(self) -> None:
         """Delete the retired values that nothing runs with, unless a retained log of their project contains them."""

@@ -110,7 +110,7 @@ def create_traffic_recorder(gateway: Gateway, store: Store, node: str, clock: Cl
             interval_s = min(interval_s, _MAX_TRAFFIC_INTERVAL_S)
         return interval_s
 
-    return Controller("traffic-history", record, scope="process", interval_s=interval_s, keeps_real_time=True)
+    return Controller("traffic-history", record, interval_s=interval_s, keeps_real_time=True)
 
 
 def list_traffic_readings(stats: Sequence[ServiceTraffic]) -> tuple[TrafficReading, ...]:

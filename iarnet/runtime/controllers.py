@@ -8,7 +8,7 @@ import random
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import KW_ONLY, dataclass, field
-from typing import Any, Literal, Protocol
+from typing import Any, Protocol
 
 import structlog
 
@@ -40,7 +40,6 @@ class Controller:
         name: Identifies it in the log, in health and in metrics.
         reconcile: One pass. It may return the seconds until the next. Or it returns passes by key, which run
             independently of each other for as long as it lists them; with `wake_on`, it is then idle itself.
-        scope: Whether it runs in every `process`, or in one process per `store`. Passes overlap during a takeover.
         interval_s: The default pause before each pass.
         wake_on: The kinds of change notices that shorten a longer pause to `interval_s`.
         on_notices: Gets the kinds and names of each batch of notices, or None if anything may have changed.
@@ -54,7 +53,6 @@ class Controller:
     name: str
     reconcile: Callable[[], Awaitable[float | Mapping[str, KeyedPass] | None]]
     _: KW_ONLY
-    scope: Literal["process", "store"]
     interval_s: float
     wake_on: Collection[str] = ()
     on_notices: Callable[[Collection[tuple[str, str]] | None], None] | None = None

@@ -33,7 +33,6 @@ class ClaimController:
         return Controller(
             "claims",
             self._run_pass,
-            scope="process",
             interval_s=_CHECK_INTERVAL_S,
             wake_on={"task"},
             wakeup=self._tasks.claims_changed,

@@ -112,9 +112,7 @@ class TaskDispatcher:
     @property
     def controllers(self) -> tuple[Controller, ...]:
         """The controllers that dispatch and notify. Each process runs them, because only it can ask its own peers."""
-        create = partial(
-            Controller, scope="process", interval_s=_RECHECK_INTERVAL_S, wake_on={"task"}, starts_at_once=True
-        )
+        create = partial(Controller, interval_s=_RECHECK_INTERVAL_S, wake_on={"task"}, starts_at_once=True)
         return (
             create("task-dispatch", self._run_pass, wakeup=self._dispatch_due, close=self._close),
             create("task-notices", self._notify, wakeup=self._notices_due),

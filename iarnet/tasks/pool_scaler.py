@@ -41,7 +41,6 @@ class PoolScaler:
         return Controller(
             "pool-scaling",
             self._reconcile,
-            scope="store",
             interval_s=_INTERVAL_S,
             wake_on={"pool"},
             expected_errors=(ProviderUnavailable,),

@@ -198,7 +198,7 @@ class TaskService:
     @property
     def controller(self) -> Controller:
         """The controller that deletes expired tasks, and matches the workflows to the tasks."""
-        return Controller("task-maintenance", self._maintain, scope="store", interval_s=_MAINTENANCE_INTERVAL_S)
+        return Controller("task-maintenance", self._maintain, interval_s=_MAINTENANCE_INTERVAL_S)
 
     async def _maintain(self) -> None:
         expired = await self.store.tasks.delete_finished(self.clock() - timedelta(seconds=self.policy.retention_s))

@@ -57,7 +57,6 @@ def create_backup_schedule_controller(store: Store, client: Client, *, is_nightl
     return Controller(
         "backup-schedules",
         reconcile,
-        scope="store",
         interval_s=_INTERVAL_S,
         wake_on={"app", "backup", "backup_target"},
     )

@@ -41,7 +41,5 @@ async def serve_follower_ports(
             await listeners.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
         served = is_member, host
 
-    controller = Controller(
-        "follower-ports", reconcile, scope="process", interval_s=_CHECK_INTERVAL_S, starts_at_once=True
-    )
+    controller = Controller("follower-ports", reconcile, interval_s=_CHECK_INTERVAL_S, starts_at_once=True)
     await stack.enter_async_context(context.controllers.run(controller))

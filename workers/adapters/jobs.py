@@ -35,7 +35,7 @@ def create_job_controller(service: JobService, client: Client) -> Controller:
         await mirror.apply({id: _build_workflow(job) for id, job in jobs.items()})
         return None if jobs else IDLE_S
 
-    return Controller("job-schedules", reconcile, scope="store", interval_s=_INTERVAL_S, wake_on={"app", "task"})
+    return Controller("job-schedules", reconcile, interval_s=_INTERVAL_S, wake_on={"app", "task"})
 
 
 def _build_workflow(job: Job) -> ScheduledWorkflow:

@@ -104,9 +104,7 @@ class PeerProviderSupervisor:
             await self.refresh()
             return _REFRESH_INTERVAL_S if self._infos or self._alive else IDLE_S
 
-        return Controller(
-            "peer-providers", refresh, scope="process", interval_s=0.05, wake_on={"peer"}, starts_at_once=True
-        )
+        return Controller("peer-providers", refresh, interval_s=0.05, wake_on={"peer"}, starts_at_once=True)
 
     async def refresh(self) -> None:
         """Bring the states and the attached providers up to date with the peer table and the trust list."""

@@ -211,5 +211,5 @@ async def _watch_engine(
         return
     if not leadership.is_alone:  # the election depends on it
         await identify()
-    controller = Controller("engine", identify, scope="process", interval_s=_ENGINE_RETRY_INTERVAL_S)
+    controller = Controller("engine", identify, interval_s=_ENGINE_RETRY_INTERVAL_S)
     await stack.enter_async_context(ControllerRunner().run(controller))

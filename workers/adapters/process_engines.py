@@ -51,7 +51,6 @@ class ProcessEngineRegistrar:
         self.controller = Controller(
             "process-engines",
             self.reconcile,
-            scope="process",
             interval_s=_INTERVAL_S,
             starts_at_once=True,
             expected_errors=(Conflict,),

@@ -87,11 +87,10 @@ class ProviderSupervisor:
         await self._withdraw_other_hosts()
         await self._sync()
         controllers = (
-            Controller("providers", self._sync, scope="process", interval_s=_SYNC_INTERVAL_S, wake_on={"provider"}),
+            Controller("providers", self._sync, interval_s=_SYNC_INTERVAL_S, wake_on={"provider"}),
             Controller(
                 "host-providers",
                 self._sync_hosts,
-                scope="process",
                 interval_s=_HOST_RETRY_INTERVAL_S,
                 starts_at_once=True,
             ),

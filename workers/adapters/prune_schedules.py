@@ -55,7 +55,7 @@ def create_retention_controller(
             seen, triggered_at = finished, loop_time()
         return IDLE_S
 
-    return Controller("retention", reconcile, scope="process", interval_s=_INTERVAL_S, wake_on={"app"})
+    return Controller("retention", reconcile, interval_s=_INTERVAL_S, wake_on={"app"})
 
 
 def create_purge_controller(janitor: BackupJanitor, client: Client, node: str) -> Controller:
@@ -77,7 +77,7 @@ def create_purge_controller(janitor: BackupJanitor, client: Client, node: str) -
         seen = {each.id for each in due}
         return None if has_work else IDLE_S
 
-    return Controller("deleted-backups", reconcile, scope="process", interval_s=_INTERVAL_S, wake_on={"backup"})
+    return Controller("deleted-backups", reconcile, interval_s=_INTERVAL_S, wake_on={"backup"})
 
 
 def _build_schedule(scope: PruneScope, node: str, spec: ScheduleSpec) -> dict[str, ScheduledWorkflow]:

@@ -58,7 +58,6 @@ class NodeRelays:
         return Controller(
             "relays",
             self._maintain,
-            scope="process",
             interval_s=_CHECK_INTERVAL_S,
             starts_at_once=True,
             close=self.aclose,

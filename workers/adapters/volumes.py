@@ -20,4 +20,4 @@ def create_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client: Cl
         has_moves = await mover.end_abandoned(node, partial(is_run_open, client))
         return None if has_helpers or has_moves else IDLE_S
 
-    return Controller("volume-cleanup", clean_up, scope="process", interval_s=_INTERVAL_S, wake_on={"app", "backup"})
+    return Controller("volume-cleanup", clean_up, interval_s=_INTERVAL_S, wake_on={"app", "backup"})

@@ -39,9 +39,7 @@ class ConsoleDomain:
         self._services = services
         self._tls: ssl.SSLContext | None = None
         self.key_pair: tuple[bytes, bytes] | None = None
-        self.controller = Controller(
-            "console-certificate", self._reconcile, scope="process", interval_s=_PENDING_INTERVAL_S
-        )
+        self.controller = Controller("console-certificate", self._reconcile, interval_s=_PENDING_INTERVAL_S)
 
     async def register(self) -> None:
         """Make the stored domain that of the settings. Raises `InvalidConfig` if an application has its host."""

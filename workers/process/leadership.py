@@ -92,7 +92,6 @@ class Leadership:
         heartbeat = Controller(
             "heartbeat",
             self._tick,
-            scope="process",
             interval_s=HEARTBEAT_INTERVAL_S,
             keeps_real_time=True,
             # No backoff: after an outage, the leader must renew its lease before the others give it up.

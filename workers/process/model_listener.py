@@ -23,7 +23,6 @@ def create_listener_controller(store: Store, serve: Callable[[], AbstractAsyncCo
     return Controller(
         "model-listener",
         reconcile,
-        scope="process",
         interval_s=0.5,
         wake_on={"app"},
         starts_at_once=True,

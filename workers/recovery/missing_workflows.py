@@ -101,7 +101,7 @@ def create_gossip_controller(client: Client, node: str, interval_s: float = _GOS
             log.warning("gossip workflow has ended; starting it again", workflow=f"gossip.{node}")
             await ensure_gossip(client, node)
 
-    return Controller("gossip-workflow", restart, scope="process", interval_s=interval_s, expected_errors=(RPCError,))
+    return Controller("gossip-workflow", restart, interval_s=interval_s, expected_errors=(RPCError,))
 
 
 async def start_missing_workflows(

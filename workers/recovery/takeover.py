@@ -49,7 +49,7 @@ def create_sweep_controller(client: Client, fence: Fence) -> Controller:
         await recovery.recover([run for run in await recovery.list_open_runs() if run.workflow_type != "HealthWatch"])
         return None
 
-    return Controller("takeover", sweep, scope="process", interval_s=_CHECK_INTERVAL_S, expected_errors=(RPCError,))
+    return Controller("takeover", sweep, interval_s=_CHECK_INTERVAL_S, expected_errors=(RPCError,))
 
 
 def create_successor_controller(client: Client, leadership: Leadership, fence: Fence) -> Controller:
@@ -70,7 +70,7 @@ def create_successor_controller(client: Client, leadership: Leadership, fence: F
         if any(parse_worker_epoch(each.identity) > fence.epoch for each in found.pollers) and not fence.is_current:
             leadership.depose(fence.epoch)
 
-    return Controller("successor", check, scope="process", interval_s=_CHECK_INTERVAL_S, expected_errors=(RPCError,))
+    return Controller("successor", check, interval_s=_CHECK_INTERVAL_S, expected_errors=(RPCError,))
 
 
 class _FencedActivity(ActivityInboundInterceptor):

@@ -41,7 +41,7 @@ def create_version_controller(client: Client, leadership: Leadership, is_version
             log.info("handing over to a newer build", process=better.name, build=better.build_id)
             leadership.hand_over()
 
-    return Controller("versions", reconcile, scope="process", interval_s=_CHECK_INTERVAL_S, starts_at_once=True)
+    return Controller("versions", reconcile, interval_s=_CHECK_INTERVAL_S, starts_at_once=True)
 
 
 async def unpin_orphaned_runs(client: Client, build_id: str) -> int:

@@ -42,7 +42,7 @@ def wire_monitoring(node: NodeAdapters) -> Wiring:
         ],
         watches=[watches.follow_provider],
         controllers={
-            "process": [Controller("masking", node.secrets.refresh_masking, scope="process", interval_s=IDLE_S)],
+            "process": [Controller("masking", node.secrets.refresh_masking, interval_s=IDLE_S)],
             "workers": [*recorders, RetiredSecretCollector(store, node.secrets, clock).controller],
             "recovered": _create_alert_controllers(node),
             "network": [usage.create_controller(node.network.get_node_id)],

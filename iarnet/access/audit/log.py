@@ -85,9 +85,7 @@ class AuditLog:
     @property
     def controller(self) -> Controller:
         """The controller that seals each entry within about a second."""
-        return Controller(
-            "audit-seal", self._seal_batch, scope="process", interval_s=_SEAL_INTERVAL_S, wakeup=self._recorded
-        )
+        return Controller("audit-seal", self._seal_batch, interval_s=_SEAL_INTERVAL_S, wakeup=self._recorded)
 
     async def aclose(self) -> None:
         """Seal what is left, so that it does not stay unprotected while the node is stopped."""

@@ -45,7 +45,7 @@ class QuotaReclaimer:
     @property
     def controller(self) -> Controller:
         """The controller that checks the quotas."""
-        return Controller("quotas", self.reclaim, scope="store", interval_s=_CHECK_INTERVAL_S)
+        return Controller("quotas", self.reclaim, interval_s=_CHECK_INTERVAL_S)
 
     async def reclaim(self) -> None:
         """Stop work in each project that has exceeded its quota for its grace period. Idempotent."""

@@ -49,9 +49,7 @@ class AutoscalingController:
     @property
     def controller(self) -> Controller:
         """The controller that evaluates the autoscalers."""
-        return Controller(
-            "autoscaling", self.evaluate_all, scope="store", interval_s=EVALUATION_INTERVAL_S, wake_on={"app"}
-        )
+        return Controller("autoscaling", self.evaluate_all, interval_s=EVALUATION_INTERVAL_S, wake_on={"app"})
 
     async def evaluate_all(self) -> float | None:
         """Evaluate each autoscaler once, and start at most one change per application."""

@@ -41,7 +41,7 @@ class PreviewController:
     @property
     def controller(self) -> Controller:
         """The controller that checks the previews."""
-        return Controller("previews", self.reconcile, scope="store", interval_s=_CHECK_INTERVAL_S, wake_on={"app"})
+        return Controller("previews", self.reconcile, interval_s=_CHECK_INTERVAL_S, wake_on={"app"})
 
     async def reconcile(self) -> float | None:
         """Start the deployments and deletions that are due. Idempotent."""

@@ -52,9 +52,7 @@ class PushDispatcher:
     @property
     def controller(self) -> Controller:
         """The controller that dispatches each application separately, so that a slow Git server delays no other."""
-        return Controller(
-            "push-dispatch", self._list_passes, scope="store", interval_s=_INTERVAL_S / 2, wake_on={"app"}
-        )
+        return Controller("push-dispatch", self._list_passes, interval_s=_INTERVAL_S / 2, wake_on={"app"})
 
     async def dispatch(self, name: str) -> None:
         """Advance an application's open deliveries as far as possible without waiting. Raises `NotFound`."""

@@ -39,7 +39,7 @@ class RepositoryPoller:
     @property
     def controller(self) -> Controller:
         """The controller that polls each repository at its interval."""
-        return Controller("git-polling", self._list_passes, scope="store", interval_s=_INTERVAL_S, wake_on={"app"})
+        return Controller("git-polling", self._list_passes, interval_s=_INTERVAL_S, wake_on={"app"})
 
     async def poll(self, name: str) -> None:
         """Compare an application's ref with the commit at which it was last seen. Raises `NotFound`."""

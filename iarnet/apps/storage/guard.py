@@ -86,9 +86,7 @@ class StorageGuard:
     @property
     def controller(self) -> Controller:
         """The controller, with a pass for each provider."""
-        return Controller(
-            "storage", self.list_passes, scope="process", interval_s=_ATTACH_INTERVAL_S, starts_at_once=True
-        )
+        return Controller("storage", self.list_passes, interval_s=_ATTACH_INTERVAL_S, starts_at_once=True)
 
     async def list_passes(self) -> Mapping[str, KeyedPass]:
         """Return the pass of each watched provider, by its ID."""

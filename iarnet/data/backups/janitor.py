@@ -36,9 +36,7 @@ class BackupJanitor:
     @property
     def controller(self) -> Controller:
         """The controller that cleans up after terminated runs."""
-        return Controller(
-            "abandoned-backups", self.close_abandoned, scope="process", interval_s=_INTERVAL_S, wake_on={"backup"}
-        )
+        return Controller("abandoned-backups", self.close_abandoned, interval_s=_INTERVAL_S, wake_on={"backup"})
 
     async def close_abandoned(self) -> float | None:
         """Fail the backups and restores whose runs have ended, and remove scratch volumes that are left."""

@@ -40,7 +40,7 @@ class TargetScanner:
     @property
     def controller(self) -> Controller:
         """The controller that scans the targets that users have added."""
-        return Controller("backup-targets", self.scan_all, scope="store", interval_s=_INTERVAL_S)
+        return Controller("backup-targets", self.scan_all, interval_s=_INTERVAL_S)
 
     async def scan_all(self) -> None:
         """Scan every target that has been opened, and log those that fail."""

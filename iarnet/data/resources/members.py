@@ -133,7 +133,6 @@ class MemberReplacer:
         return Controller(
             "member-replacement",
             self._list_passes,
-            scope="store",
             interval_s=_INTERVAL_S,
             wake_on={"app"},
             expected_errors=(IarnetError,),

@@ -43,9 +43,7 @@ class ResourceMonitor:
 
     def create_controller(self, interval_s: float) -> Controller:
         """Return the controller that checks all resources."""
-        return Controller(
-            "resource-checks", self.check_all, scope="store", interval_s=interval_s, starts_at_once=True
-        )
+        return Controller("resource-checks", self.check_all, interval_s=interval_s, starts_at_once=True)
 
     async def check_all(self) -> None:
         """Check the health of every resource with a URL, and renew the allocations that are due."""

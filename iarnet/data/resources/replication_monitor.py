@@ -36,7 +36,6 @@ class ReplicationMonitor:
         return Controller(
             "replication-checks",
             self._list_passes,
-            scope="store",
             interval_s=_INTERVAL_S,
             wake_on={"resource"},
             starts_at_once=True,

@@ -112,9 +112,7 @@ class VolumeCopies:
     @property
     def controller(self) -> Controller:
         """The controller that deletes the copies which are no longer worth their space."""
-        return Controller(
-            "volume-copies", self.clean_up, scope="process", interval_s=_CLEANUP_INTERVAL_S, wake_on={"resource"}
-        )
+        return Controller("volume-copies", self.clean_up, interval_s=_CLEANUP_INTERVAL_S, wake_on={"resource"})
 
     async def clean_up(self) -> float:
         """Delete the unused copies that are a day old, on a full disk, or of a deleted volume. Return the pause."""

@@ -102,7 +102,7 @@ class OwnVolumeKeeper:
     @property
     def controller(self) -> Controller:
         """The controller that saves the checkpoints on idle machines, and deletes unused copies and helpers."""
-        return Controller("task-checkpoints", self._clean_up, scope="process", interval_s=_CLEANUP_INTERVAL_S)
+        return Controller("task-checkpoints", self._clean_up, interval_s=_CLEANUP_INTERVAL_S)
 
     async def _is_reachable(self, provider_id: str) -> bool:
         states = await self.store.providers.list_states()

@@ -196,7 +196,6 @@ class RecordExchange:
         return Controller(
             "control-records",
             self._run_pass,
-            scope="process",
             interval_s=_POLL_INTERVAL_S,
             wake_on={"peer", *_APP_NOTICES, *_PROJECT_NOTICES},
             on_notices=self._note_changes,

@@ -161,7 +161,6 @@ class StandbyService:
         return Controller(
             "standby",
             self._list_passes,
-            scope="process",
             interval_s=1.0,
             wake_on={"app", "peer"},
             wakeup=self._context.table.changed,

@@ -137,7 +137,6 @@ class GroupExchange:
         return Controller(
             "groups",
             self._advance_groups,
-            scope="process",
             interval_s=self._timing.tick_s,
             wakeup=self._table.changed,
             starts_at_once=True,

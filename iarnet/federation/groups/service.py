@@ -75,7 +75,7 @@ class GroupService:
         """The controllers that take part in the groups and inform their workflows. Load `table` first."""
         return (
             self._exchange.controller,
-            Controller("group-notices", self._announce_changes, scope="process", interval_s=self._timing.tick_s),
+            Controller("group-notices", self._announce_changes, interval_s=self._timing.tick_s),
         )
 
     def list_groups(self) -> list[Group]:

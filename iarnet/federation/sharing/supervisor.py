@@ -82,7 +82,6 @@ class LeaseSupervisor:
         return Controller(
             "lease-supervisor",
             self._list_passes,
-            scope="process",
             interval_s=_INTERVAL_S,
             expected_errors=(IarnetError,),
         )

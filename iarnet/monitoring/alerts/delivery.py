@@ -70,7 +70,6 @@ class NotificationDispatcher:
         return Controller(
             "alert-delivery",
             partial(self._list_passes, interval_s),
-            scope="store",
             interval_s=interval_s,
             wake_on={"alert"},
         )

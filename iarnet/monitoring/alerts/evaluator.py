@@ -22,9 +22,7 @@ class AlertEvaluator:
 
     def create_controller(self, interval_s: float) -> Controller:
         """Return the controller that evaluates the rules. Each process knows only its own host and controllers."""
-        return Controller(
-            "alert-evaluation", self._run_pass, scope="process", interval_s=interval_s, starts_at_once=True
-        )
+        return Controller("alert-evaluation", self._run_pass, interval_s=interval_s, starts_at_once=True)
 
     async def evaluate(self) -> None:
         """Evaluate all rules once, and store the alerts, their notifications and the last event ID together."""

@@ -45,9 +45,7 @@ class RecordExchange:
 
     def create_controller(self, get_node_id: Callable[[], str]) -> Controller:
         """Return the controller that fetches this node's records."""
-        return Controller(
-            "usage-records", lambda: self.fetch_pending(get_node_id()), scope="process", interval_s=_INTERVAL_S
-        )
+        return Controller("usage-records", lambda: self.fetch_pending(get_node_id()), interval_s=_INTERVAL_S)
 
     async def fetch_pending(self, node_id: str) -> None:
         """Fetch from each live owner whose records may have changed. One that fails is asked again the next time."""

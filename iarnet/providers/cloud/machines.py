@@ -70,7 +70,7 @@ class CloudMachines:
     @property
     def controller(self) -> Controller:
         """The controller that destroys instances without a record. It asks no vendor unless a pool names one."""
-        return Controller("cloud-orphans", self._sweep, scope="store", interval_s=_SWEEP_S, starts_at_once=True)
+        return Controller("cloud-orphans", self._sweep, interval_s=_SWEEP_S, starts_at_once=True)
 
     async def advance(self, request: MachineRequest) -> MachineProgress | None:
         """Take a machine's next step. Return None once it no longer exists."""

@@ -72,7 +72,6 @@ class BandwidthLimiter:
             Controller(
                 "bandwidth-limits",
                 throttle,
-                scope="process",
                 interval_s=_RETRY_INTERVAL_S,
                 wakeup=self._is_outdated,
                 starts_at_once=True,

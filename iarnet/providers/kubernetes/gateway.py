@@ -260,9 +260,7 @@ class KubernetesGateway:
             return 0
 
         name = f"traffic-objects/{self._provider_id}"
-        await run_controllers(
-            Controller(name, restore, scope="process", interval_s=_RETRY_DELAY_S, starts_at_once=True)
-        )
+        await run_controllers(Controller(name, restore, interval_s=_RETRY_DELAY_S, starts_at_once=True))
 
     async def _await_change(self, objects: TrafficObjects, versions: object) -> bool:
         try:

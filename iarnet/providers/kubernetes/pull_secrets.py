@@ -22,7 +22,7 @@ _INTERVAL_S = 10.0
 async def maintain_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:
     """Refresh the pull secrets until canceled. The store is polled, because another process may handle a login."""
     name, refresh = f"pull-secrets/{cluster.provider_id}", partial(refresh_pull_secrets, cluster, credentials)
-    await run_controllers(Controller(name, refresh, scope="process", interval_s=_INTERVAL_S))
+    await run_controllers(Controller(name, refresh, interval_s=_INTERVAL_S))
 
 
 async def refresh_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:

@@ -172,7 +172,6 @@ class FirewallController:
         return Controller(
             "firewall",
             self._list_passes,
-            scope="process",
             interval_s=_POLL_INTERVAL_S,
             wake_on={"app", "provider"},
             starts_at_once=True,

@@ -85,7 +85,6 @@ class ModelPaths:
         return Controller(
             "model-paths",
             self._list_passes,
-            scope="process",
             interval_s=_REVIEW_INTERVAL_S,
             wake_on={"app"},
             expected_errors=(IarnetError,),

@@ -134,7 +134,6 @@ class GatewayMesh:
         return Controller(
             "gateway-mesh",
             self._list_passes,
-            scope="process",
             interval_s=_POLL_INTERVAL_S,
             expected_errors=(IarnetError,),
         )

@@ -92,7 +92,6 @@ class GatewayController:
         return Controller(
             "service-gateway",
             reconcile,
-            scope="process",
             interval_s=_INTERVAL_S,
             wake_on={"service"},
             wakeup=self._loaded,

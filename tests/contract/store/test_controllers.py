@@ -18,10 +18,7 @@ async def test_notice_wakes_the_controllers_of_its_kind(store: SqlStore, monkeyp
 
     monkeypatch.setattr("iarnet.store.sqlite._POLL_INTERVAL_S", math.inf)
     passes = Counter[str]()
-    both = (
-        Controller(k, partial(count, k), scope="process", interval_s=0, wake_on={k}, starts_at_once=True)
-        for k in ("peer", "app")
-    )
+    both = (Controller(k, partial(count, k), interval_s=0, wake_on={k}, starts_at_once=True) for k in ("peer", "app"))
     async with ControllerRunner(store).run(*both):
         # The second pass covers what changed before the watch began.
         await wait_until(lambda: passes == {"peer": 2, "app": 2})

@@ -103,9 +103,7 @@ async def test_a_relay_is_restarted_and_drops_a_revoked_member(sites: Sites) -> 
     os.kill(process.pid, signal.SIGKILL)
     await eventually(is_unreachable, WITHIN_S)
     with hub.site.host.enter():
-        running = asyncio.create_task(
-            run_controllers(Controller("relays", hub.relays.maintain, scope="process", interval_s=0.5))
-        )
+        running = asyncio.create_task(run_controllers(Controller("relays", hub.relays.maintain, interval_s=0.5)))
         try:
             await eventually(is_reachable, 3 * WITHIN_S)
             assert await post(hub.site) == "hidden"

@@ -42,7 +42,7 @@ def test_amounts_are_in_cores_and_gibibytes() -> None:
     resource = describe_resource(STATE, None, NOW).model_dump()
     assert resource["cpu"] == {"total": 4, "used": 1.5, "available": 2.5}
     assert resource["memory"] == {"total": 8, "used": 1, "available": 7}
-    assert (resource["gpu"], resource["createdAt"], resource["lastUpdated"]) == (None, NOW)
+    assert (resource["gpu"], resource["createdAt"], resource["lastUpdated"]) == (None, NOW, NOW)
 
 
 def test_used_never_exceeds_the_total() -> None:

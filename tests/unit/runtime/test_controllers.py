@@ -12,7 +12,7 @@ from iarnet.runtime import controllers
 from iarnet.runtime.controllers import Controller, ControllerRunner, ControllerStatus, KeyedPass
 from tests.support.conditions import wait_until
 
-create = partial(Controller, "demo", scope="process", interval_s=0.001)
+create = partial(Controller, "demo", interval_s=0.001)
 
 
 @pytest.mark.parametrize("error", [KeyError("key"), asyncio.CancelledError(), ExceptionGroup("both", [OSError()])])

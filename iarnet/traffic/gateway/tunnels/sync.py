@@ -185,7 +185,7 @@ class TunnelSync:
             except IarnetError as error:
                 log.debug("updating the tunnel listener failed; retrying", problem=error.message)
 
-        await run_controllers(Controller("tunnel-grants", check, scope="process", interval_s=_CHECK_INTERVAL_S))
+        await run_controllers(Controller("tunnel-grants", check, interval_s=_CHECK_INTERVAL_S))
 
     async def _load(self) -> TunnelIdentity:
         self._identity = await asyncio.to_thread(load_identity, self._host.directory / KEY_FILE)

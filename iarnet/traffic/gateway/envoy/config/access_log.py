@@ -133,7 +133,7 @@ async def run_log_rotation(path: Path, admin: EnvoyAdminClient) -> None:
             with suppress(GatewayUnavailable):  # Envoy reopens its logs when it starts
                 await admin.reopen_logs()
 
-    await run_controllers(Controller("access-log-rotation", rotate, scope="process", interval_s=_POLL_INTERVAL_S))
+    await run_controllers(Controller("access-log-rotation", rotate, interval_s=_POLL_INTERVAL_S))
 
 
 def _build_file_log(path: Path, fields: dict[str, str], log_filter: dict[str, Any]) -> Any:

@@ -42,7 +42,7 @@ class TrafficSampler:
                 self._window.add_sample(time.monotonic(), await self._read_counters())
 
         await run_controllers(
-            Controller("gateway-samples", sample, scope="process", interval_s=SAMPLE_INTERVAL_S, starts_at_once=True)
+            Controller("gateway-samples", sample, interval_s=SAMPLE_INTERVAL_S, starts_at_once=True)
         )
 
     async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
