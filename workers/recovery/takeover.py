@@ -1,4 +1,4 @@
-"""A leader's handling of a predecessor or successor that was not stopped, but paused or cut off."""
+"""Recovery from a predecessor or successor that was not stopped, but paused or cut off."""
 
 import asyncio
 from datetime import timedelta

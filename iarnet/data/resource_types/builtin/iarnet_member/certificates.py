@@ -52,6 +52,7 @@ def create_certificates(settings: Settings) -> None:
 
 
 def _run_openssl(*arguments: str) -> None:
-    done = subprocess.run(["openssl", *arguments], cwd=TLS_DIRECTORY, capture_output=True, text=True, check=False)
+    argv = ["openssl", *arguments]
+    done = subprocess.run(argv, cwd=TLS_DIRECTORY, capture_output=True, text=True, timeout=120, check=False)
     if done.returncode:
         raise MemberError(f"Cannot create a certificate: {' '.join(done.stderr.split())}")
