@@ -86,7 +86,9 @@ class BorrowedTraffic(Value):
         version: Orders the configurations of one epoch.
         origin_id: The node that first deployed the app.
         app: The app's name on its controller.
+        controller_id: The node that sent the configuration.
         is_from_admin: Its controller is an admin node.
+        inherited_links: The rule IDs of the bindings' links that only an earlier controller has requested.
     """
 
     name: AppName
@@ -96,7 +98,9 @@ class BorrowedTraffic(Value):
     traffic: AppTraffic
     origin_id: str = ""
     app: str = ""
+    controller_id: str = ""
     is_from_admin: bool = False
+    inherited_links: tuple[str, ...] = ()
     domains: tuple[ServedDomain, ...] = ()
 
 

@@ -129,6 +129,7 @@ class ControlEntry(Value):
         notes: On an adopter, what else was not recovered.
         trusted_nodes: On an adopter, the IDs of the members that earlier controllers trusted with secrets.
         environment_of: On an adopter, the application of which it was an environment or a preview.
+        bound_apps: On the adopter of a resource, the applications to which it was bound.
         pending_import: On an adopter that has yet to write the configuration, whether it trusts its author.
         standbys: On the controller, why each running standby could not adopt the application; empty if it could.
         standby_models: On the controller, the bound models that each running standby could not call without it.
@@ -143,6 +144,7 @@ class ControlEntry(Value):
     notes: tuple[str, ...] = ()
     trusted_nodes: tuple[str, ...] = ()
     environment_of: str = ""
+    bound_apps: tuple[str, ...] = ()
     pending_import: Literal["trusted", "untrusted"] | None = None
     standbys: dict[str, str] = {}
     standby_models: dict[str, tuple[str, ...]] = {}

@@ -109,6 +109,7 @@ class AppLink(Value):
 
     `address`, `subnet` and `bridge` are those of the source's network. Tasks have one for each `project`.
     `origin_id` is set if the source is an adopted application, whose network is in the scope of that node.
+    With `is_binding`, it is the path of a resource binding, which stays open while the resource changes controllers.
     """
 
     rule_id: str = Field(pattern=RULE_ID_PATTERN)
@@ -121,6 +122,7 @@ class AppLink(Value):
     access_port: int = Field(ge=ACCESS_PORTS[0], le=ACCESS_PORTS[-1])
     subnet: str
     bridge: str
+    is_binding: bool = False
 
     def get_name(self, app: str) -> str:
         """Return the key under which a gateway reports errors of this link to `app`."""

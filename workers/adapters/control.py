@@ -20,16 +20,18 @@ from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.standby import StandbyService
 from iarnet.federation.forwarded_requests import ApiForwarding
+from iarnet.federation.sharing.traffic import convert_binding_paths
 from iarnet.inference.catalog import ModelCatalog
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
+from iarnet.models.app_traffic import BorrowedTraffic
 from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest, ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.domains import Certificate, Domain
 from iarnet.models.firewall import EgressPolicy
-from iarnet.models.sharing import Scope, SupervisedInstance
+from iarnet.models.sharing import PeerLease, Scope, SupervisedInstance
 from iarnet.models.traffic import Service
 from iarnet.providers.capabilities import require_host_ports
 from workers.adapters.local import LocalAdapters
@@ -131,7 +133,7 @@ class NodeControl:
         """End the application's workflows, lease what runs here to its adopter, and delete its records.
 
         No instance is stopped and no volume is deleted. The listeners on this node are closed until the adopter has
-        configured them.
+        configured them, except those of a resource that bound applications use.
         """
         name, store = claim.app, self._store
         try:
@@ -144,12 +146,16 @@ class NodeControl:
         await self._end_workflows(name, message)
         own = {state.info.id for state in await store.providers.list_states() if not state.info.node_id}
         instances, services = await store.instances.list(app=name), await store.traffic.list_services(name)
+        paths: list[BorrowedTraffic | None] = []
         if is_origin and claim.is_adopted:
             for provider_id in own & {*(i.provider_id for i in instances), *(s.provider_id for s in services)}:
-                await self._lease_to_adopter(claim, provider_id)
+                lease = await self._lease_to_adopter(claim, provider_id)
+                paths.append(convert_binding_paths(lease, await store.traffic.get_app_traffic(name, provider_id)))
         await store.events.add(AppEvent(time=self._clock(), app=name, kind="app.yielded", message=message))
         domains = await store.domains.list(name)
         await store.controls.remove_app(name)
+        for borrowed in filter(None, paths):
+            await self._reopen_paths(borrowed)
         with suppress(RPCError):  # the next start of this node deletes the keys instead
             await self.watch_certificates(domains)
         await self._end_workflows(name, message)  # one may have started in the meantime
@@ -176,11 +182,19 @@ class NodeControl:
                 progress = DeploymentProgress(app=app, deployment_id=deployment.id, status="failed", failure=failure)
                 await self._store.deployments.finish(deployment.id, "failed", progress, failure)
 
-    async def _lease_to_adopter(self, claim: ControlClaim, provider_id: str) -> None:
+    async def _reopen_paths(self, borrowed: BorrowedTraffic) -> None:
+        """Replace a resource's own listeners with borrowed ones. Envoy rejects two on the same address."""
+        with suppress(IarnetError):  # a gateway that is down reads the store when it starts
+            await self._gateways.get(borrowed.provider_id).refresh(borrowed.app)
+        await self._store.traffic.put_borrowed(borrowed)
+        with suppress(IarnetError):
+            await self._gateways.get(borrowed.provider_id).refresh(borrowed.name)
+
+    async def _lease_to_adopter(self, claim: ControlClaim, provider_id: str) -> PeerLease:
         scope = Scope(origin_id=claim.origin_id, provider_id=provider_id, is_local=True)
         entries = await self._store.ledger.list_leases(provider_id, claim.app)
         states = await self._store.firewall.list_states(claim.app, provider_id)
-        await self._sharing.leases.convert(
+        lease = await self._sharing.leases.convert(
             scope,
             claim,
             [entry for entry in entries if entry.state == "active"],
@@ -191,6 +205,7 @@ class NodeControl:
         for image in {each.image for each in await self._store.instances.list(claim.app, provider_id)}:
             with suppress(IarnetError):  # the adopter then sends or builds it
                 await self._sharing.leases.partitions.get(scope).provider.share_image(image)
+        return lease
 
     async def _list_supervised(self, app: str, provider_id: str) -> dict[str, SupervisedInstance]:
         found = {}

@@ -256,6 +256,7 @@ class AdoptionService:
             notes=self._list_losses(previous, recorded),
             trusted_nodes=recorded.trusted_nodes,
             environment_of=recorded.environment_of,
+            bound_apps=recorded.bound_apps,
             pending_import="trusted" if prepared.is_trusted else "untrusted",
         )
         now, number = self._context.clock(), last.number + 1 if last else 1

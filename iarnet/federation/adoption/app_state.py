@@ -44,6 +44,7 @@ from iarnet.secrets.base import (
 from iarnet.secrets.credentials import is_mountable, read_credential
 from iarnet.sources.base import CommitArchiving
 from iarnet.store.base import Store
+from iarnet.traffic.firewall.client_providers import list_unadopted_clients
 from iarnet.traffic.published_ports import load_entry_providers
 
 _Located = TypeVar("_Located", Instance, VolumeRecord, RecordedPort, Service, Endpoint, Participant)
@@ -102,6 +103,7 @@ async def read_app_state(
     schedule, link = configuration.backup_schedule, await store.environments.find(app.name)
     target = targets.get(schedule.target) if schedule else None
     local = {LOCAL_TARGET, *(name for name, each in targets.items() if each.kind == "directory")}
+    clients = [each.app for each in await store.resource_bindings.list_bindings(resource=app.name)]
     return AppState(
         app=app,
         revision=revision,
@@ -121,7 +123,7 @@ async def read_app_state(
         secrets=await _read_secrets(secrets, app.name, {*list_secret_names(app, revision), *passwords}),
         resource=resource and resource.model_copy(update={**_UNCHECKED, "preview": None, "configured_by": ""}),
         bound_resources=tuple(bound),
-        bound_apps=tuple(each.app for each in await store.resource_bindings.list_bindings(resource=app.name)),
+        bound_apps=tuple(sorted({*clients, *await list_unadopted_clients(store, app.name)})),
         backup_target=target and target.model_copy(update={"node_schedule": None}),
         has_local_backups=any(each.target in local for each in await store.backups.list_backups(app=app.name)),
         environment_of=link.base if link else entry.environment_of if entry else "",

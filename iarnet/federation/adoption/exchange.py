@@ -40,6 +40,7 @@ _APP_NOTICES = ("app", "backup", "resource")
 _PROJECT_NOTICES = ("alert", "backup_target", "service", "resource")
 _CALL_TIMEOUT_S = 10.0
 _RETRY_DELAY_S = 2.0
+_RESOURCE_WAIT_S, _RESOURCE_POLL_INTERVAL_S = 3.0, 0.1
 _MAX_CONCURRENT_CALLS = 16
 _MAX_LISTED_RECORDS = 2000
 # What one member can store on a node on which it has no leases.
@@ -129,6 +130,7 @@ class RecordExchange:
         verify_record(credentials, record)
         if claim.controller_id == credentials.member.id:
             return
+        await self._await_bound_resources(claim)
         async with self._context.table.lock:
             known = self._context.table.find(claim.key)
             completes = known is not None and known.claim == claim and bool(record.sealed_state)
@@ -405,6 +407,18 @@ class RecordExchange:
         except (IarnetError, ValidationError) as error:
             log.debug("sending a control record failed", app=claim.app, node=node_id, problem=str(error))
             await asyncio.sleep(_RETRY_DELAY_S)
+
+    async def _await_bound_resources(self, claim: ControlClaim) -> None:
+        """Wait briefly until this node has yielded the resources of an application that it is about to yield.
+
+        They were adopted first, so their records are on the way. Yielding the client first would close its paths.
+        """
+        known, store = self._context.table.find(claim.key), self._context.store
+        if known and known.role == "controller" and claim.epoch > known.claim.epoch:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_RESOURCE_WAIT_S):
+                    while any(each.is_binding for each in await store.firewall.list_rules(source_app=claim.app)):  # noqa: ASYNC110 - another call yields them
+                        await asyncio.sleep(_RESOURCE_POLL_INTERVAL_S)
 
     async def _finish_yield(self, key: tuple[str, str]) -> None:
         if key not in self._context.table.yielding:

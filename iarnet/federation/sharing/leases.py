@@ -252,7 +252,7 @@ class LeaseService:
         *,
         supervised: Mapping[str, SupervisedInstance],
         egress: EgressPolicy | None,
-    ) -> None:
+    ) -> PeerLease:
         """Lease one of this node's own applications, whose ledger has `entries`, to its adopter. Idempotent."""
         now = self._clock()
         lease = PeerLease(
@@ -271,6 +271,7 @@ class LeaseService:
             await self.accounting.copy_entries(lease, entries)
             await self._store.peer_leases.save(lease)
         await self._notify(lease)
+        return lease
 
     async def check(self, lease_id: str) -> datetime | None:
         """End a lease that is overdue, and clean up one that has ended. Idempotent.

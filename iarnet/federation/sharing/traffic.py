@@ -210,6 +210,9 @@ class BorrowedGateways:
         traffic = (
             await self._admit(scope, member, lease, request, previous) if request.traffic.services else AppTraffic()
         )
+        kept = await _keep_binding_links(scope, member, request, traffic, before) if before else ()
+        links = sorted((*traffic.links, *kept), key=lambda link: link.rule_id)
+        traffic = traffic.model_copy(update={"links": tuple(links)})
         await self._claim_new_ports(scope, lease, traffic, previous)
         old_domains = before.domains if before else ()
         domains = await self._intake.admit(
@@ -227,14 +230,18 @@ class BorrowedGateways:
             traffic=traffic,
             origin_id=lease.scope.origin_id,
             app=lease.app,
+            controller_id=member.id,
             is_from_admin=member.admin,
+            inherited_links=tuple(sorted({x.rule_id for x in kept} - {x.rule_id for x in request.traffic.links})),
             domains=domains,
         )
         await self._store.put_borrowed(stored)
         try:
             await gateway.refresh(name)
         except GatewayRefused as error:
-            await self._store.put_borrowed(stored.model_copy(update={"traffic": previous, "domains": old_domains}))
+            restored = before or stored.model_copy(update={"traffic": previous, "domains": old_domains})
+            position = {"epoch": request.epoch, "version": request.version}
+            await self._store.put_borrowed(restored.model_copy(update=position))
             await gateway.refresh(name)
             await self._intake.delete_unused_keys(lease, old_domains)
             await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, _list_host_ports(previous))
@@ -283,8 +290,7 @@ class BorrowedGateways:
                 continue
             lookup = require_network_lookup(source.partition.provider)
             if network := await lookup.find_network(link.source, link.project):
-                location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
-                located.append(link.model_copy(update=location))
+                located.append(_move_link(link, network))
         return tuple(located)
 
     async def _find_adopted_scope(self, scope: MemberScope, member: Member, link: AppLink) -> MemberScope | None:
@@ -327,6 +333,53 @@ class BorrowedGateways:
 def name_borrowed_app(lease: PeerLease) -> str:
     """Return the name of a lease's app on this node's gateway. It has the form of any other app name."""
     return f"{BORROWED_APP_PREFIX}{sha256(lease.id.encode()).hexdigest()[:32]}"
+
+
+def convert_binding_paths(lease: PeerLease, traffic: AppTraffic) -> BorrowedTraffic | None:
+    """Return the configuration that serves a yielded resource to its clients here until its adopter sends one.
+
+    `traffic` is this node's last configuration of it. Returns None if no bound application uses it.
+    """
+    if not (links := tuple(each for each in traffic.links if each.is_binding)):
+        return None
+    provider_id = lease.scope.provider_id
+    services = tuple(each.model_copy(update={"host_port": None}) for each in traffic.services)
+    internal = traffic.model_copy(update={"services": services})
+    request = ConfigureRequest(app=lease.app, provider_id=provider_id, epoch=0, version=1, traffic=internal)
+    return BorrowedTraffic(
+        name=name_borrowed_app(lease),
+        provider_id=provider_id,
+        epoch=0,
+        version=0,
+        traffic=_localize(request, lease).model_copy(update={"links": links}),
+        origin_id=lease.scope.origin_id,
+        app=lease.app,
+    )
+
+
+async def _keep_binding_links(
+    scope: MemberScope, member: Member, request: ConfigureRequest, admitted: AppTraffic, before: BorrowedTraffic
+) -> tuple[AppLink, ...]:
+    """Return the open links of bindings that `admitted` lacks only because the resource has changed controllers.
+
+    An adopter knows a binding only once it has adopted the client too, which it may never do. So the link of an
+    earlier controller stays open while the client has a network. Once the adopter has requested it, it can close it.
+    """
+    requested, opened = ({each.rule_id for each in traffic.links} for traffic in (request.traffic, admitted))
+    served, kept = {(service.component, service.port) for service in admitted.services}, []
+    for link in before.traffic.links:
+        is_inherited = before.controller_id != member.id or link.rule_id in before.inherited_links
+        is_wanted = (is_inherited or link.rule_id in requested) and (link.component, link.port) in served
+        if link.is_binding and is_wanted and link.rule_id not in opened:
+            lookup = require_network_lookup(scope.partition.provider)
+            if network := await lookup.find_network(link.source, link.project):
+                kept.append(_move_link(link, network))
+    return tuple(kept)
+
+
+def _move_link(link: AppLink, network: AppNetwork) -> AppLink:
+    location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
+    return link.model_copy(update=location)
 
 
 def _parse(kind: type[Request], payload: bytes) -> Request:

@@ -26,9 +26,22 @@ _POLL_INTERVAL_S = 0.5
 _FIRST_RETRY_DELAY_S, _MAX_RETRY_DELAY_S = 30.0, 3600.0
 
 
+async def list_unadopted_clients(store: Store, app: str) -> list[str]:
+    """Return the applications that were bound to an adopted resource, and that this node has not adopted."""
+    found = []
+    for entry in (each for each in await store.controls.list(app) if each.is_adopted_here):
+        for name in entry.bound_apps:
+            adoptions = (e for e in await store.controls.list(name) if e.role == "controller" and e.claim.epoch)
+            if all(each.pending_import for each in adoptions):
+                found.append(name)
+    return found
+
+
 async def list_client_providers(store: Store, app: str, rules: Iterable[FirewallRule]) -> frozenset[str]:
     """Return the IDs of the providers on which the sources of an application's rules need to reach it."""
     found: set[str] = set()
+    if await list_unadopted_clients(store, app):  # they may run wherever the previous controller has served it
+        found |= {service.provider_id for service in await store.traffic.list_services(app)}
     for source in {rule.source_app for rule in rules if rule.source_app}:
         found |= {instance.provider_id for instance in await store.instances.list(app=source)}
         with suppress(NotFound):

@@ -12,7 +12,15 @@ from typing import Final
 import structlog
 from pydantic import ValidationError
 
-from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFound, PortTaken, ProviderRefused
+from iarnet.errors import (
+    GatewayRefused,
+    GatewayUnavailable,
+    IarnetError,
+    NotFound,
+    PortTaken,
+    ProviderRefused,
+    ProviderUnavailable,
+)
 from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.firewall import (
     GATEWAY_HOST,
@@ -223,7 +231,9 @@ class FirewallController:
             self._filters[provider_id].clear()  # its host may be restarting
             return False
         is_complete = True
-        for app in sorted(apps):
+        current = {rule.app for rule in rules if rule.source_app}
+        # Targets come first, because the egress filter of a source admits only the links that are stored.
+        for app in sorted(apps, key=lambda app: (app not in current, app)):
             try:
                 async with self._locks[provider_id]:
                     errors = await self._apply(app, provider_id, provider)
@@ -235,7 +245,6 @@ class FirewallController:
                 is_complete = False
         if provider and self._clients:
             # A former target stays under review until its services have left. Reconciliation covers a restart.
-            current = {rule.app for rule in rules if rule.source_app}
             unsettled = {app for app in targets | current if not await self._clients.review(app, provider.info)}
             self._targets[provider_id] = current | unsettled
             is_complete &= not unsettled
@@ -284,7 +293,11 @@ class FirewallController:
         if attempt.provider and not attempt.is_native:
             for rule in select_rules(attempt.remaining, "allow-app"):
                 with attempt.attribute_errors(rule):
-                    links.append(await _build_link(attempt, attempt.provider, rule))
+                    try:
+                        links.append(await _build_link(attempt, attempt.provider, rule))
+                    except ProviderUnavailable:  # its clients can still use a listener that is open
+                        links += (each for each in attempt.state.links if each.rule_id == rule.id)
+                        raise
         await self._save(attempt, links=tuple(links))
 
     async def _apply_gateway(self, attempt: _Pass) -> None:
@@ -309,7 +322,8 @@ class FirewallController:
                 if reason := next(filter(None, map(rejected.get, _list_listener_names(attempt, rule))), ""):
                     attempt.errors[rule.id] = GatewayRefused(reason, where=rule.id, hint="Free the port.")
             # A rejected listener would fail every later change of the application.
-            links = tuple(link for link in attempt.state.links if link.rule_id not in attempt.errors)
+            failed = {rule.id for rule in rules} & attempt.errors.keys()
+            links = tuple(link for link in attempt.state.links if link.rule_id not in failed)
             if links != attempt.state.links:
                 await self._save(attempt, links=links)
                 await gateway.refresh(app, _REFRESH_TIMEOUT_S)
@@ -420,7 +434,7 @@ async def _build_link(attempt: _Pass, provider: Provider, rule: FirewallRule) ->
     network = await _require_network(provider, rule.source_app or "")
     link = AppLink.model_validate(
         {"rule_id": rule.id, "source": rule.source_app, "address": network.addresses[0]}
-        | rule.model_dump(include={"component", "port", "access_port"})
+        | rule.model_dump(include={"component", "port", "access_port", "is_binding"})
         | network.model_dump(include={"subnet", "bridge"})
     )
     if not any(each.rule_id == rule.id for each in attempt.state.links):

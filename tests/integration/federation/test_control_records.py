@@ -64,6 +64,7 @@ from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import Peer
 from iarnet.models.resource_binding import AppliedBinding, BindingOptions
 from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.traffic import Service
 from iarnet.models.workflow_io import ImportRequest
 from iarnet.network.base import SealingCredentials
 from iarnet.network.loopback import LoopbackCalls
@@ -79,6 +80,7 @@ from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.certificates.internal_ca import INTERNAL_CA_SECRET, InternalCA
 from iarnet.traffic.certificates.validation import validate_certificate
+from iarnet.traffic.firewall.client_providers import serves_without_instances
 from tests.support.network.control_records import CREATED_AT, build_claim, build_record, build_state
 from tests.support.network.member_credentials import now
 from tests.support.network.members import Members, RunningMember, create_members, wait_until
@@ -626,6 +628,24 @@ async def test_configuration_credentials_and_trust_follow_the_control_there_and_
     assert origin.adoption.select_inherited_trust(["owner", "stranger"]) == {"owner"}
     await origin.adoption.withdraw_trust(["owner"])
     assert origin.adoption.select_inherited_trust(["owner", "admin"]) == {"admin"}
+
+
+async def test_resource_stays_served_for_its_client_until_that_is_adopted(network: Network) -> None:
+    origin, adopter = await network.add("origin", admin=True), network.admin
+    await store_configured_shop(origin)
+    async with publishing(origin):
+        await wait_until(lambda: all(find_state(adopter, name) for name in ("main", "shop")))
+    await origin.member.stop()
+    await wait_until(lambda: not adopter.standby.is_running(origin.member.id))
+
+    await adopter.adopt(app="main")
+    location = {"provider_id": "client", "address": "10.210.0.1", "subnet": "10.210.0.0/25"}
+    service = Service(app="main", component="server", port=5432, **location)
+    await adopter.store.traffic.set_services("main", "client", [service])
+    assert await serves_without_instances(adopter.store, "main", "client")
+
+    await adopter.adopt()  # it has no instance there
+    assert not await serves_without_instances(adopter.store, "main", "client")
 
 
 async def test_default_domain_and_its_certificate_follow_the_control_there_and_back(network: Network) -> None:
