@@ -17,11 +17,13 @@ USER 1000:1000
 STOPSIGNAL KILL
 CMD ["httpd", "-f", "-p", "8000", "-h", "/www"]
 """
-_PROGRAMS = {
+_CLIENT_PROGRAMS = {
     "sql": 'exec /client/ld-linux* --library-path /client /client/psql "$DATABASE_URL" -qAt -v ON_ERROR_STOP=1 "$@"',
     "respond": r"""body=$("$@" 2>&1) || printf 'Status: 500 Failed\r\n'
 printf 'Content-Type: text/plain\r\n\r\n%s' "$body"
 """,
+}
+_PROGRAMS = {
     "report": '''echo "INSERT INTO reports VALUES (:'mounts')" | /www/sql -v "mounts=$(cat /proc/self/mountinfo)"''',
     "cgi-bin/index.cgi": "exec /www/respond echo Welcome",
     "cgi-bin/sign": 'exec /www/respond /www/sql -c "INSERT INTO entries VALUES ($((QUERY_STRING)))"',
@@ -44,10 +46,13 @@ def create_guestbook(directory: Path, web: dict[str, Any], database: dict[str, A
         "resources": {"entries": {"type": "postgres", "settings": {"version": "15"}} | database},
         "bindings": [{"resource": "entries"}],
     }
-    source = repository(
-        directory, Dockerfile=_DOCKERFILE, www__health="", iarnet_DOT_yaml=json.dumps(manifest | sections)
-    )
-    for name, program in _PROGRAMS.items():
+    return create_postgres_client(directory, manifest | sections, _PROGRAMS)
+
+
+def create_postgres_client(directory: Path, manifest: dict[str, Any], programs: dict[str, str]) -> Repository:
+    """Create a web server on port 8000, whose shell scripts can call `/www/sql` and `/www/respond`."""
+    source = repository(directory, Dockerfile=_DOCKERFILE, www__health="", iarnet_DOT_yaml=json.dumps(manifest))
+    for name, program in (_CLIENT_PROGRAMS | programs).items():
         source.write(f"www/{name}", f"#!/bin/sh\n{program}\n")
         (directory / "www" / name).chmod(0o755)
     source.commit()

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parents[3]
 FEATURES, REQUIREMENTS = ROOT / "docs" / "features.md", ROOT / "docs" / "requirements.md"
-REQUIREMENT_COUNTS = {"IAR": 84, "CNET": 18, "RMA": 19, "ISA": 17, "UTO": 10, "CARD": 12, "ADD": 5}
+REQUIREMENT_COUNTS = {"IAR": 84, "CNET": 18, "RMA": 19, "ISA": 17, "UTO": 10, "CARD": 12, "ADD": 6}
 
 
 def read_rows(document: Path, first_heading: str) -> list[list[str]]:
