@@ -26,7 +26,7 @@ class ProviderWatch:
 
     @workflow.run
     async def run(self, state: ProviderWatchState) -> None:
-        """Follow the provider's events. Continue as new when the history grows or the home node changes."""
+        """Follow the provider's events. Continue as new when the history grows or the node is renamed."""
         require_workflow_id(f"provider.{state.provider_id}")
         set_search_attributes(node=state.home)
         self._update_details()
@@ -69,7 +69,7 @@ class ProviderWatch:
 
     @workflow.query
     def state(self) -> ProviderWatchState:
-        """Return the provider's home node, status and event cursor."""
+        """Return the provider's node, status and event cursor."""
         return self._state
 
     def _should_follow(self) -> bool:

@@ -107,7 +107,7 @@ class OutputCollector:
         return await self._record(task, attempt, outputs)
 
     async def request(self, task_id: str) -> str:
-        """Record that a task's outputs are to be collected again, and return the home node of its provider.
+        """Record that a task's outputs are to be collected again, and return the node that collects them.
 
         Raises:
             NotFound: The task does not exist.

@@ -1,4 +1,4 @@
-"""Benchmark: component operations per second, with two workers and an API that share PostgreSQL-backed servers."""
+"""Benchmark: component operations per second, with a leader, a follower and an API that share PostgreSQL-backed servers."""
 
 import asyncio
 import time
@@ -39,7 +39,7 @@ async def run(generator: LoadGenerator, directory: Path, options: Options) -> li
         first, rate, shares = await asyncio.to_thread(_measure, directory / str(size), apps, components)
         results.append(
             BenchmarkResult(
-                f"component operations per second, two workers, {apps} apps of {components} components deployed"
+                f"component operations per second, on PostgreSQL, {apps} apps of {components} components deployed"
                 f" and stopped, {_CONCURRENCY} concurrently",
                 f"{rate:.0f}/s, cold {first:.0f}/s; cores used (of {psutil.cpu_count()}): {shares}",
                 "≥ 300/s",
