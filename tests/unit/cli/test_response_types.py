@@ -15,6 +15,7 @@ CLI = ROOT / "iarnet/cli"
 OTHER_JSON = {"doctor", "client.py", "task_file.py", "temporal_profile.py"}
 OPTIONAL_KEYS = {
     "install.py": {"public_host"},
+    "node_migration.py": {"temporal.address"},
     "plan.py": {"base_domain"},
     "analyze.py": {"compose_files", "env", "secret_env"},
     "backup_policies.py": {"target"},
