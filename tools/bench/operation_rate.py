@@ -1,4 +1,4 @@
-"""Benchmark: component operations per second, with a leader, a follower and an API that share PostgreSQL-backed servers."""
+"""Benchmark: component operations per second, with a leader, a follower and an API on PostgreSQL."""
 
 import asyncio
 import time
