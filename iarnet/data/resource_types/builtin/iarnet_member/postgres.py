@@ -117,6 +117,16 @@ def is_writable(volume: Volume) -> bool:
     return _read_pid_file(volume)[1] == "ready" and not (volume.data / "standby.signal").exists()
 
 
+def stop_server(volume: Volume, timeout_s: float) -> None:
+    """End all sessions and wait for the server's last checkpoint, as `pg_ctl stop --mode=fast` does."""
+    deadline = time.monotonic() + timeout_s
+    if pid := _read_pid_file(volume)[0]:
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGINT)
+        while _read_pid_file(volume)[0] and time.monotonic() < deadline:
+            time.sleep(0.1)
+
+
 def kill_server(volume: Volume) -> None:
     """End the server and all its sessions at once, as `pg_ctl stop --mode=immediate` does."""
     if pid := _read_pid_file(volume)[0]:

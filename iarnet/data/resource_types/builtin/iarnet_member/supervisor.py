@@ -292,11 +292,26 @@ class Supervisor:
 
     def _shut_down(self) -> None:
         # Patroni needs etcd to release its lock.
-        for process, timeout_s in ((self._patroni, _PATRONI_STOP_S), (self._etcd, _ETCD_STOP_S)):
-            if process:
-                process.terminate()
-                with suppress(subprocess.TimeoutExpired):
-                    process.wait(timeout_s)
+        if process := self._patroni:
+            self._stop_patroni(process)
+        if self._etcd:
+            self._etcd.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                self._etcd.wait(_ETCD_STOP_S)
+
+    def _stop_patroni(self, process: subprocess.Popen[bytes]) -> None:
+        """Stop Patroni and the server cleanly. Without a quorum, Patroni would retry each call to etcd in vain."""
+        deadline = time.monotonic() + _PATRONI_STOP_S
+        process.terminate()
+        while process.poll() is None and time.monotonic() < deadline:
+            if etcd.read_cluster_state() is None:
+                with self._patroni_lock, suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+                postgres.stop_server(self._volume, deadline - time.monotonic())
+                return
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(0.5)
 
     def _stand_by(self, is_standing_by: bool) -> None:
         with self._patroni_lock:
