@@ -352,7 +352,7 @@ class FirewallController:
             await self._save(attempt, has_egress_filter=False)
             return
         try:
-            policy = await self._build_policy(app, provider.info.id)
+            policy = await self._build_policy(app, provider)
             network = await _require_network(provider, app)
             await self._save(attempt, has_egress_filter=True)
             if filters.pop(app, None) != (policy, network):
@@ -365,8 +365,9 @@ class FirewallController:
                 filters.pop(app, None)
                 await self._save(attempt, has_egress_filter=False)
 
-    async def _build_policy(self, app: str, provider_id: str) -> EgressPolicy:
+    async def _build_policy(self, app: str, provider: Provider) -> EgressPolicy:
         """List the gateway's listeners in the application's network: its own ports, and its links to others."""
+        provider_id = provider.info.id
         traffic = await self._store.traffic.get_app_traffic(app, provider_id)
         addresses = {service.component: service.address for service in traffic.services}
         own = {(service.address, service.port, service.transport) for service in traffic.services} | {
@@ -386,6 +387,9 @@ class FirewallController:
                 for service in other.services
                 if (link.source, link.component, link.port) == (app, service.component, service.port)
             }
+        if ports := await _list_yielded_ports(self._store, app):
+            address = (await _require_network(provider, app)).addresses[0]
+            linked |= {(address, port, "tcp") for port in ports}
         if allows_public := not await self._is_egress_denied(app):
             servers = await self._bound_servers.resolve(app)
             linked |= {(str(address), port, "tcp") for address, port in servers if address.version == 4}
@@ -418,9 +422,21 @@ class FirewallController:
                 if attempt.is_native:
                     await self._gateways.get(provider_id).refresh(source, _REFRESH_TIMEOUT_S)
                 elif attempt.provider and source in self._filters[provider_id]:
-                    policy = await self._build_policy(source, provider_id)
+                    policy = await self._build_policy(source, attempt.provider)
                     self._filters[provider_id][source] = None
                     await require_egress_control(attempt.provider).restrict_egress(source, policy)
+
+
+async def _list_yielded_ports(store: Store, app: str) -> list[int]:
+    """Return the access ports of an application's bindings to resources that another node has adopted.
+
+    Their rules were deleted with the resource, but the gateways keep their listeners open (decision 0302).
+    """
+    revision, ports = await store.revisions.get(app, (await store.apps.get(app)).revision), list[int]()
+    for binding in (each.binding for each in (revision.bindings if revision else ()) if not each.binding.model):
+        if any(e.claim.is_adopted and not e.is_adopted_here for e in await store.controls.list(binding.resource)):
+            ports += filter(None, (binding.access_port, binding.read_access_port))
+    return ports
 
 
 async def _require_network(provider: Provider, app: str) -> AppNetwork:

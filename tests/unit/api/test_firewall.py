@@ -9,7 +9,10 @@ import pytest
 from api.context import ApiContext
 from api.routes import firewall
 from iarnet.errors import GatewayUnavailable
-from iarnet.models.traffic import Service
+from iarnet.models.control import ControlClaim, ControlEntry, ControlRecord
+from iarnet.models.firewall import EgressPolicy, FirewallRule
+from iarnet.models.resource_binding import AppliedBinding, ResourceBinding
+from iarnet.models.traffic import AppNetwork, Service
 from iarnet.runtime.controllers import ControllerRunner
 from iarnet.traffic.firewall.controller import FirewallController
 from tests.support.users import add_user, bearer
@@ -119,3 +122,42 @@ async def test_access_needs_the_permission_on_both_applications(client: httpx.As
     assert (rule["id"], rule["created_by"]) == ("allow-app.billing.db.5432", "ada")
     assert (rule["state"], rule["message"]) == ("inactive", "billing is not running.")
     assert rule["address"] == f"gateway.iarnet.internal:{rule['access_port']}"
+
+
+async def test_denied_egress_keeps_the_paths_to_an_adopted_resource(
+    shop: ApiContext, gateway: RecordingGateway, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def find_network(app: str) -> AppNetwork:
+        return AppNetwork(subnet="10.210.0.0/25", addresses=("10.210.0.1",))
+
+    async def restrict_egress(app: str, policy: EgressPolicy) -> None:
+        policies.append({f"{each.address}:{each.port}" for each in policy.destinations} - {"10.210.0.1:5432"})
+
+    async def start_after(**changes: object) -> None:
+        assert spec
+        record = ControlRecord(claim=claim.model_copy(update=changes), certificate="", signature="")
+        await store.controls.save(ControlEntry(record=record, role="yielded", is_origin=True))
+        await FirewallController(store, shop.providers, SingleGateway(gateway)).prepare_start(provider, spec)
+
+    store, provider, now, policies = shop.store, shop.providers.get("memory"), shop.clock(), list[set[str]]()
+    capabilities = provider.info.capabilities.model_copy(update={"firewall": ("deny-egress",), "app_networks": False})
+    provider.info = provider.info.model_copy(update={"capabilities": capabilities})
+    for method in (find_network, restrict_egress):
+        monkeypatch.setattr(provider, method.__name__, method, raising=False)
+    origin: dict[str, Any] = {"app": "shop", "created_at": now, "created_by": "ada"}
+    await store.instances.delete("iarnet-shop-web-r2-0", "memory")  # it is published directly
+    await store.firewall.add_rule(FirewallRule(id="deny-egress", kind="deny-egress", **origin))
+    # The resource's rules and stored bindings were deleted with it.
+    binding = ResourceBinding(resource="orders", access_port=61001, read_access_port=61002, **origin)
+    revision, spec = await store.revisions.get("shop", 2), await store.instances.get_spec("iarnet-shop-db-r2-0")
+    assert revision
+    await store.revisions.save(
+        revision.model_copy(update={"number": 3, "bindings": (AppliedBinding(binding=binding),)})
+    )
+    await store.apps.set_revision("shop", 3, (await store.apps.get("shop")).epoch, revision.commit)
+    names = {"origin_id": "here", "origin_name": "here", "controller_id": "admin", "controller_name": "admin"}
+    claim = ControlClaim.model_validate(names | {"app": "orders", "created_at": now, "epoch": 9})
+
+    await start_after()
+    await start_after(is_deleted=True, version=1)
+    assert policies == [{"10.210.0.1:61001", "10.210.0.1:61002"}, set()]
