@@ -18,7 +18,13 @@ from iarnet.data.backups.newer_jobs import (
 )
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.records import finish_restore
-from iarnet.data.backups.restore_plan import match_parts, plan_safety_backup, plan_start, require_same_data_directory
+from iarnet.data.backups.restore_plan import (
+    describe_fewer_replicas,
+    match_parts,
+    plan_safety_backup,
+    plan_start,
+    require_same_data_directory,
+)
 from iarnet.data.backups.restorer import Restorer
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import IarnetError
@@ -82,6 +88,7 @@ class RestoreActivities:
             starts_app=is_missing or deployment is not None,
             notes=(
                 *kept,
+                *(await describe_fewer_replicas(self._store, backup, request.app) if may_start else ()),
                 *older,
                 *(each.note for each in newer),
                 *(p.describe(will_run=p.app in due) for p in pending),
@@ -171,10 +178,10 @@ class RestoreActivities:
             await self._enter(replacement.restore_id, "starting")
 
     @activity.defn
-    async def await_restored_members(self, restore_id: str) -> None:
-        """Wait until the members of a replicated resource have formed a cluster around the restored data."""
+    async def await_restored_members(self, restore_id: str) -> str:
+        """Wait until the members have formed a cluster around the data. Returns as `Restorer.await_members`."""
         async with auto_heartbeat():
-            await self._restorer.await_members(await self._store.backups.get_restore(restore_id))
+            return await self._restorer.await_members(await self._store.backups.get_restore(restore_id))
 
     @activity.defn
     async def revert_volumes(self, replacement: ReplacementInput) -> None:

@@ -8,7 +8,7 @@ from temporalio import workflow
 from activities.errors import failure_to_application_error
 from activities.options import BACKUP_OPTIONS, FINISH_CHANGE_OPTIONS, LOCAL_ACTIVITY_OPTIONS, with_rollback_deadline
 from activities.restores import RestoreActivities
-from iarnet.errors import Cancelled, error_from_details
+from iarnet.errors import Cancelled, InstanceFailed, error_from_details
 from iarnet.models.backup import (
     BackupPlan,
     BeginRestoreInput,
@@ -56,6 +56,7 @@ class RestoreBackup:
         self._deployment: RestoreSaga | None = None
         self._replacement: ReplacementPlan | None = None
         self._safety_backup_id = ""
+        self._is_served = False
         self._failure: DeploymentFailure | None = None
 
     @workflow.run
@@ -155,7 +156,7 @@ class RestoreBackup:
             problem = failure.message if failure else ""
             begin = SafetyBackupInput(replacement=plan.replacement, target=target, problem=problem)
             backup = await shield_from_cancel(self._begin_safety_backup(begin))
-            failure = await capture_failure(self._save(backup, plan.replacement.restore_id))
+            failure = await capture_failure(self._save(backup, plan))
             await shield_from_cancel(self._steps.finish_backup(backup.id, failure))
             raise_if_cancelled()
             if not failure:
@@ -171,9 +172,10 @@ class RestoreBackup:
             RestoreActivities.begin_safety_backup, begin, **LOCAL_ACTIVITY_OPTIONS
         )
 
-    async def _save(self, backup: BackupPlan, restore_id: str) -> None:
-        await self._steps.save_parts(backup)
-        await self._steps.execute(RestoreActivities.check_safety_backup, restore_id, "check the safety backup")
+    async def _save(self, backup: BackupPlan, plan: ReplacementPlan) -> None:
+        await self._steps.save_parts(backup, plan.paused)
+        id = plan.replacement.restore_id
+        await self._steps.execute(RestoreActivities.check_safety_backup, id, "check the safety backup")
 
     async def _complete(self, id: str, failure: DeploymentFailure | None) -> DeploymentFailure | None:
         """Replace the data unless the preparation has failed, and clean up. Return the failure to record."""
@@ -199,7 +201,8 @@ class RestoreBackup:
         # What did not run on the earlier data is no reason to go back to it. The deployment reports what fails.
         if self._deployment or not failure:
             return None
-        if not self._safety_backup_id:
+        # Going back would discard what clients have written since.
+        if self._is_served or not self._safety_backup_id:
             return self._describe_failed_start(failure)
         app = self._request.app
         hint = (
@@ -209,11 +212,15 @@ class RestoreBackup:
 
     async def _await_members(self) -> DeploymentFailure | None:
         """Wait for a replicated resource, whose members count as healthy before they have a primary."""
-        if not (self._replacement and self._replacement.has_members):
-            return None
-        id = self._replacement.replacement.restore_id
-        waiting = self._steps.execute(RestoreActivities.await_restored_members, id, "wait for the members")
-        return await capture_failure(waiting)
+
+        async def wait(id: str) -> None:
+            waiting = self._steps.execute(RestoreActivities.await_restored_members, id, "wait for the members")
+            if reason := await waiting:
+                self._is_served = True
+                raise InstanceFailed(reason, where=app, hint=f"See `iarnet status {app}`.")
+
+        app, plan = self._request.app, self._replacement
+        return await capture_failure(wait(plan.replacement.restore_id)) if plan and plan.has_members else None
 
     async def _roll_back(self, plan: ReplacementPlan, failure: DeploymentFailure) -> DeploymentFailure:
         """Put the earlier data back. If that fails, the instances stay stopped. Return the failure to record."""
@@ -247,7 +254,8 @@ class RestoreBackup:
         return failure if request.verify_only else _append(failure, f"The data of {request.app} was not changed.")
 
     def _describe_failed_start(self, failure: DeploymentFailure) -> DeploymentFailure:
-        message = f"The data was restored, but {self._request.app} did not start. {failure.message}"
+        problem = "did not become ready" if self._is_served else "did not start"
+        message = f"The data was restored, but {self._request.app} {problem}. {failure.message}"
         undo = f" To undo the restore, run `iarnet backups restore {self._safety_backup_id}`."
         hint = failure.hint + (undo if self._safety_backup_id else "")
         return failure.model_copy(update={"message": message, "hint": hint})

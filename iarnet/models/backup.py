@@ -345,7 +345,7 @@ class Snapshot(Value):
 
 
 class BackupPlan(Value):
-    """The `groups` of a backup. The one before a restore has `sources` instead, for which `paused` are stopped.
+    """The `groups` of a backup. The one before a restore has `sources` instead.
 
     `resources` are the backups of the bound resources.
     """
@@ -354,7 +354,6 @@ class BackupPlan(Value):
     resources: tuple[BackupRequest, ...] = ()
     groups: tuple[SourceGroup, ...] = ()
     sources: tuple[PartSource, ...] = ()
-    paused: tuple[RestartInput, ...] = ()
 
 
 class RestoreUnit(Value):

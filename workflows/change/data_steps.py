@@ -57,12 +57,12 @@ class DataSteps:
             self._queue = node_task_queue(node)
         return await execute_on_node(self._queue, method, argument, summary=summary, options=options)
 
-    async def save_parts(self, plan: BackupPlan) -> None:
-        """Stop the instances of a safety backup, and store its volumes. The instances stay stopped."""
-        if plan.paused:
+    async def save_parts(self, plan: BackupPlan, users: Sequence[RestartInput]) -> None:
+        """Stop the instances that use the volumes of a safety backup, and store those. The instances stay stopped."""
+        if users:
             await self.execute(BackupActivities.check_backup_target, plan.id, "check the target")
             raise_if_cancelled()
-            await self.pause(plan.paused)
+            await self.pause(users)
         for source in plan.sources:
             await self._save_part(SavePartInput(backup_id=plan.id, source=source))
 

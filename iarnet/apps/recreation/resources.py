@@ -7,6 +7,7 @@ from iarnet.data.backups.plans import build_model_server_error
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.data.resources.external import apply_url, require_allowed_host, require_resource_url, store_password
+from iarnet.data.resources.members import fit_to_machines
 from iarnet.errors import ConfirmationRequired, Conflict, InvalidInput, NotFound
 from iarnet.models.backup import Backup, Restore, RestoreRequest
 from iarnet.models.backup_manifest import BackupManifest, BoundResource
@@ -103,6 +104,8 @@ async def create_resource_like(
 ) -> None:
     """Store a resource with the type and the settings of a backup's origin. A restore then deploys it.
 
+    With too few machines for its members, it gets one replica, so that the data can be recovered anywhere.
+
     Raises:
         InvalidInput: The type is unknown, holds no data or is that of a model server.
         ConfirmationRequired: The name has the volumes of a deleted resource, and `replace_data` is not set.
@@ -116,6 +119,8 @@ async def create_resource_like(
     )
     if resource.kind != "template":
         raise InvalidInput(f"The type {origin.type} holds no data.", where=backup.id, hint="Use another backup.")
+    if not await store.volumes.list(name):  # retained volumes need their members
+        resource = await fit_to_machines(store, catalog.get_type_of(resource), resource)
     try:
         await create_resource(store, resource, reuse_data=replace_data)
     except ConfirmationRequired as error:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from iarnet.data.backups.inventory import DataInstance, find_last_revision, list_users, load_data_instances
+from iarnet.data.backups.inventory import DataInstance, find_last_revision, load_data_instances
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.resources.changes import find_resource_app
 from iarnet.data.resources.creation import build_deploy_request
@@ -18,6 +18,7 @@ from iarnet.models.backup import (
     StagedVolume,
 )
 from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET
+from iarnet.models.members import count_replicas
 from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.data_location import is_volume_of
@@ -60,6 +61,17 @@ async def plan_start(
         return None
     number = app.revision or None
     return ChangeRequest(app=app.name, cause="start", fetch=False, revision=number, may_add_capabilities=False)
+
+
+async def describe_fewer_replicas(store: Store, backup: Backup, name: str) -> list[str]:
+    """Return a warning if a resource that has never run has fewer replicas than the origin of its backup."""
+    resource, app = await store.resources.find(name), await find_resource_app(store, name)
+    if not (resource and backup.resource) or (app and app.revision):
+        return []
+    if (count := count_replicas(backup.resource.settings)) <= count_replicas(resource.settings):
+        return []
+    command = f"iarnet resources set {name} --replicas {count}"
+    return [f"{name} has fewer replicas than the original. Once there are {count} machines, run `{command}`."]
 
 
 def match_parts(backup: Backup, request: RestoreRequest, holders: Sequence[DataInstance]) -> list[RestoreUnit]:
@@ -127,8 +139,7 @@ def plan_safety_backup(id: str, holders: Sequence[DataInstance], volumes: Sequen
             raise Conflict(f"The last revision does not mount {volume.key}.", where=volume.key, hint="Deploy it.")
         place = {"instance": instance.name, "provider_id": instance.provider_id}
         sources.append(PartSource(component=instance.component, volume=volume.key, **place))
-    paused = list_users(holders, {(volume.provider_id, volume.key) for volume in volumes})
-    return BackupPlan(id=id, sources=tuple(sources), paused=paused)
+    return BackupPlan(id=id, sources=tuple(sources))
 
 
 async def require_same_data_directory(store: Store, catalog: ResourceCatalog, backup: Backup, app: str) -> None:

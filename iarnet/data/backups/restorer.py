@@ -165,8 +165,15 @@ class Restorer:
             fault_injection.crash_if_fault_armed("backup.replaced")
         await self._end_overwrite(restore, locations)
 
-    async def await_members(self, restore: Restore) -> None:
-        """Wait until all members have the restored data, and accept writes. Raises `InstanceFailed`."""
+    async def await_members(self, restore: Restore) -> str:
+        """Wait until all members have the restored data, and accept writes.
+
+        Returns:
+            An empty string, or what is still missing although a member already serves the restored data.
+
+        Raises:
+            InstanceFailed: No member serves it.
+        """
         template = self.catalog.get_type_of(await self.store.resources.get(restore.app)).replication
         assert template, "it has members"
         instances = await self.store.instances.list(app=restore.app)
@@ -175,8 +182,16 @@ class Restorer:
         if not any((each.provider_id, each.key) in mounted for each in restore.replaced_volumes):
             message = f"No member of {restore.app} mounts the restored data."
             raise BackupError(message, where=restore.app, hint="Restore the backup again.")
-        await await_members(self.store, self.providers, restore.app, template)
-        await self.replication.check(restore.app)
+        reason = await await_members(self.store, self.providers, restore.app, template)
+        report = (await self.replication.check(restore.app)).replication
+        if not reason or (report and len(report.missing) < len(report.members)):
+            return reason
+        message = f"The members of {restore.app} have not formed a cluster. {reason}"
+        error = InstanceFailed(message, where=restore.app, hint=f"See `iarnet logs {restore.app}`.")
+        founder = min(instances, key=lambda each: each.component)
+        if spec := await self.store.instances.get_spec(founder.name):
+            await self.attach_logs(error, self.providers.get(founder.provider_id), spec)
+        raise error
 
     async def check_safety_backup(self, restore: Restore) -> None:
         """Read the backup of the data that is about to be replaced. Raises `BackupCorrupt`."""

@@ -67,6 +67,16 @@ async def check_new_members(store: Store, resource_type: ResourceType, resource:
     await require_machines(store, resource_type, resource, None)
 
 
+async def fit_to_machines(store: Store, resource_type: ResourceType, resource: ManagedResource) -> ManagedResource:
+    """Return a new resource as it is, or as a single server if there are too few machines for its members."""
+    try:
+        if is_replicated(resource_type, resource.settings):
+            await require_machines(store, resource_type, resource, None)
+    except InsufficientCapacity:
+        return resource.model_copy(update={"settings": {**resource.settings, REPLICAS_SETTING: 1}})
+    return resource
+
+
 async def require_machines(
     store: Store,
     resource_type: ResourceType,

@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from math import inf
 
 from pydantic import ValidationError
 
-from iarnet.errors import Conflict, IarnetError, InstanceFailed
+from iarnet.errors import Conflict, IarnetError
 from iarnet.models.component import QuorumMember
 from iarnet.models.instance import Instance
 from iarnet.models.replication import MemberStatus, ReplicationStatus
@@ -123,17 +124,19 @@ async def require_primary(store: Store, providers: Providers, app: str, template
     raise Conflict(f"{app} has no primary that can be written to. {reason}".strip(), where=app, hint=hint)
 
 
-async def await_members(store: Store, providers: Providers, app: str, template: ReplicationTemplate) -> None:
-    """Wait until a resource accepts writes and all its members are current. Raises `InstanceFailed`."""
-    reason = "No member runs."
-    if members := await list_member_instances(store, app):
+async def await_members(store: Store, providers: Providers, app: str, template: ReplicationTemplate) -> str:
+    """Wait until a resource accepts writes and all its members are current. Return why they are not, or ""."""
+    members = await list_member_instances(store, app)
+    if absent := {*await list_member_names(store, app)} - {each.component for each in members}:
+        return f"{min(absent)} does not run."
+    with suppress(Conflict):  # it has just exited
         runner = require_exec(providers.get(members[0].provider_id))
         result = await collect_exec_result(await runner.execute(members[0].name, template.wait))
         if result.exit_code == 0:
-            return
-        reason = result.output.strip().rpartition("\n")[2]
-    message = f"The members of {app} have not formed a cluster. {reason}"
-    raise InstanceFailed(message, where=app, hint=f"See `iarnet logs {app}`.")
+            return ""
+        if reason := result.output.strip().rpartition("\n")[2]:
+            return reason
+    return f"{members[0].component} does not run."
 
 
 async def _ask(

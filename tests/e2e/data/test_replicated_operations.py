@@ -97,7 +97,7 @@ def site(tmp_path: Path, docker_url: str) -> Iterator[Site]:
 
 def test_a_replicated_database_is_operated_like_a_single_one(site: Site) -> None:
     try:
-        for step in (create, bind, restore_in_place, restore_elsewhere, rotate, lose_members):
+        for step in (create, bind, restore_in_place, fail_to_restore, restore_others, rotate, lose_members):
             step(site)
     except AssertionError as error:
         raise AssertionError(f"{error}\n{site.describe()}") from error
@@ -139,12 +139,28 @@ def restore_in_place(site: Site) -> None:
         "backups", "restore", restore["previous_backup_id"], "--as=lone", "--yes"
     )
     assert site.query_in("lone", "server", f"INSERT INTO sales VALUES ('dates'); {ROWS}").endswith("cheese,dates")
+
+
+def fail_to_restore(site: Site) -> None:
+    """Restore access rules with which a single server starts, but which lock the founder of a cluster out."""
+    edit = ("exec", "-a", "lone", "server", "--", "sh", "-c", 'sed -i "$0" "$PGDATA/pg_hba.conf"')
+    site.run(*edit, "1i local postgres app reject")
+    backup = site.read("backups", "create", "lone")
+    site.run(*edit, "1d")
+    site.add_sale("butter")
+    failed = site.nodes[0].cli("backups", "restore", backup["id"], f"--as={NAME}", "--yes", timeout_s=600)
+    assert failed.code == 1
+    assert "have not formed a cluster" in failed.err
+    assert "The earlier data is back" in failed.err
+    site.add_sale("carrots")
+    site.run("exec", "-a", NAME, "member-1", "iarnet-member", "wait")
+    site.assert_members_have("apple,bread,butter,carrots")
+
+
+def restore_others(site: Site) -> None:
     site.run("backups", "restore", site.read("backups", "create", "lone")["id"], f"--as={NAME}", "--yes")
     site.assert_members_have("apple,bread,cheese,dates")
     site.run("resources", "rm", "lone", "--yes", "--delete-data")
-
-
-def restore_elsewhere(site: Site) -> None:
     site.run("backups", "restore", site.read("backups", "create", NAME)["id"], "--as=takings-copy")
     site.assert_members_have(site.query_in(NAME, "server"), "takings-copy")
     site.run("resources", "rm", "takings-copy", "--yes", "--delete-data")

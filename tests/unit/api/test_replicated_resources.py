@@ -1,7 +1,8 @@
 """The members of a replicated resource in the API, the CLI, alerts and metrics, and commands for its address."""
 
+import asyncio
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -9,11 +10,15 @@ import httpx
 import pytest
 
 from api.context import ApiContext
+from iarnet.apps.recreation.resources import create_resource_like
 from iarnet.cli.replication import summarize_members
+from iarnet.data.backups.restore_plan import describe_fewer_replicas
+from iarnet.data.backups.restorer import Restorer
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.data.resources.replication_monitor import ReplicationMonitor
-from iarnet.errors import ProviderUnavailable
+from iarnet.errors import InstanceFailed, ProviderUnavailable
 from iarnet.models.app import Revision
+from iarnet.models.backup import Backup, ResourceOrigin, Restore
 from iarnet.models.component import Component, Port, PortBackends, QuorumMember
 from iarnet.models.host import HostInfo, HostUsage
 from iarnet.models.instance import InstanceSpec
@@ -201,3 +206,33 @@ async def test_only_replicated_resources_are_polled(database: Database) -> None:
     passes = await database.monitor.controller.reconcile()
     assert isinstance(passes, dict)
     assert ([*passes], database.asked) == (["main"], [])
+
+
+async def test_restored_data_that_a_member_serves_is_no_reason_for_a_rollback(database: Database) -> None:
+    context, store = database.context, database.context.store
+    [founder] = await store.instances.list(names=["member-1"])
+    await store.instances.record(founder.model_copy(update={"volumes": ("member-1/data",)}))
+    await store.instances.delete("member-3")
+    used = {"store": store, "providers": context.providers, "catalog": context.resource_catalog}
+    used |= {"replication": database.monitor, "attach_logs": lambda *_: asyncio.sleep(0)}
+    dependencies: dict[str, Any] = dict.fromkeys(each.name for each in fields(Restorer)) | used
+    names = {"id": "1" * 12, "backup_id": "0" * 12, "app": "main", "actor": "ada", "run_id": "run"}
+    replaced = [{"provider_id": "memory", "key": "member-1/data"}]
+    restore = Restore.model_validate(names | {"replaced_volumes": replaced, "created_at": context.clock()})
+
+    database.down = {"member-3"}
+    assert await Restorer(**dependencies).await_members(restore) == "member-3 does not run."
+    database.down = {*MEMBERS}
+    with pytest.raises(InstanceFailed, match="have not formed a cluster"):
+        await Restorer(**dependencies).await_members(restore)
+
+
+async def test_a_backup_is_recovered_on_too_few_machines(database: Database) -> None:
+    context, origin = database.context, ResourceOrigin(type="postgres", settings={"replicas": 3, "user": "ada"})
+    names = {"id": "0" * 12, "app": "main", "project": "default", "target": "local", "actor": "ada", "run_id": "run"}
+    backup = Backup.model_validate(names | {"resource": origin, "created_at": context.clock()})
+    await create_resource_like(context.store, context.resource_catalog, backup, "copy", actor="", now=context.clock())
+    settings = (await context.store.resources.get("copy")).settings
+    assert (settings["replicas"], settings["user"]) == (1, "ada")
+    [note] = await describe_fewer_replicas(context.store, backup, "copy")
+    assert "`iarnet resources set copy --replicas 3`" in note
