@@ -23,12 +23,14 @@ class NodeProcess(Value):
         id: Unique among the running processes, and the same after a restart.
         name: Its configured `node_name`. Several processes on one machine may have the same.
         address: `host:port` of its internal listener, or "" if it has none.
+        peer_port: The port of its `peer_listen_addr`, or 0 if it has no fixed one.
         engine_id: The ID of its Docker engine, or "" if it has none.
         build_id: Its `temporal.build_id`.
         temporal_id: Identifies the Temporal cluster and namespace that it uses.
         key_id: A fingerprint of its encryption key.
         token_id: A fingerprint of its API token.
         is_candidate: Whether it is ready to take the lead.
+        reaches_temporal: Whether Temporal answered its last probe. A process that never leads sends none.
         directory_ids: Identifies each directory that a leader needs, by its setting. Empty if it never leads.
         heartbeat_at: The time of its last heartbeat, by the database's clock. On SQLite, that is its start.
         is_leader: Whether it holds the lease.
@@ -38,6 +40,7 @@ class NodeProcess(Value):
     name: str
     role: ProcessRole
     address: str = ""
+    peer_port: int = 0
     engine_id: str = ""
     version: str = ""
     build_id: str = ""
@@ -45,6 +48,7 @@ class NodeProcess(Value):
     key_id: str = ""
     token_id: str = ""
     is_candidate: bool = False
+    reaches_temporal: bool = True
     directory_ids: dict[str, str] = {}
     started_at: datetime
     heartbeat_at: datetime

@@ -8,7 +8,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from workers.adapters.identity import NodeIdentity
 from workers.adapters.process import ProcessAdapters
 from workers.process.grpc_server import GrpcServers, run_in_background
-from workers.process.port_forwarding import find_forwarding_host, forward_ports, list_member_addresses
+from workers.process.port_forwarding import find_forwarding_host, forward_ports, list_member_addresses, owns_peer_port
 
 _CHECK_INTERVAL_S = 1.0
 
@@ -29,17 +29,18 @@ async def serve_follower_ports(
 
     async def reconcile() -> None:
         nonlocal served
-        is_member = await identity.is_member()
-        host = find_forwarding_host(leadership.process, leadership.table) if is_member else ""
-        if served == (is_member, host):
+        is_member, has_port = await identity.is_member(), owns_peer_port(leadership.process, leadership.table)
+        host = find_forwarding_host(leadership.process, leadership.table) if has_port and is_member else ""
+        serves_api = has_port and not (is_member or settings.analysis_address)
+        if served == (serves_api, host):
             return
         served = None
         await listeners.aclose()
         if host:
             await listeners.enter_async_context(forward_ports(list_member_addresses(settings), host))
-        elif not (is_member or settings.analysis_address):
+        elif serves_api:
             await listeners.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
-        served = is_member, host
+        served = serves_api, host
 
     controller = Controller("follower-ports", reconcile, interval_s=_CHECK_INTERVAL_S, starts_at_once=True)
     await stack.enter_async_context(context.controllers.run(controller))

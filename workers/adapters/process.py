@@ -12,6 +12,7 @@ from secrets import token_hex
 from typing import TYPE_CHECKING
 
 from temporalio.api.workflowservice.v1 import DescribeNamespaceRequest
+from temporalio.service import RPCError
 
 from iarnet import __version__
 from iarnet.config.settings import Settings
@@ -21,6 +22,7 @@ from iarnet.models.provider import ENGINE_ID_KEY
 from iarnet.monitoring.node_log import logging
 from iarnet.providers.docker_engine.client import read_engine_id
 from iarnet.runtime.controllers import IDLE_S, Controller, ControllerRunner
+from iarnet.runtime.local_health import get_slowdown
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
 from iarnet.store.base import Clock
 from iarnet.store.factory import open_store
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
     from workers.adapters.internal import InternalAdapters
 
 _ENGINE_TIMEOUT_S, _ENGINE_RETRY_INTERVAL_S = 5.0, 2.0
+_TEMPORAL_TIMEOUT, _TEMPORAL_PROBE_INTERVAL_S = timedelta(seconds=3), 2.0
 # Longer than the lease, because no process sends heartbeats while the database restarts.
 _RECENT_HEARTBEAT = timedelta(seconds=30)
 _SHARED_SETTINGS = {
@@ -90,6 +93,7 @@ async def open_process_adapters(
         id=id,
         name=settings.node_name,
         role=role,
+        peer_port=settings.peer_address.port if settings.peer_address else 0,
         version=__version__,
         build_id=settings.temporal.build_id,
         key_id=_fingerprint(key, "key"),
@@ -115,6 +119,8 @@ async def open_process_adapters(
     leadership = Leadership(store.processes, process, table, is_shared=settings.shares_store, is_alone=is_alone)
     internal = None if is_alone else await _open_internal(stack, settings, leadership, store, key)
     await _watch_engine(stack, leadership, store, node_mode.list_docker_urls(settings), internal)
+    if not is_alone and role != "api":
+        await _watch_temporal(stack, settings, leadership)
     return ProcessAdapters(
         settings=settings.model_copy(update={"node_name": node.name}),
         role=role,
@@ -184,6 +190,29 @@ async def _identify_temporal(settings: Settings, process_id: str) -> str:
     async with connect_temporal(settings, settings.node_name) as temporal:
         request = DescribeNamespaceRequest(namespace=temporal.client.namespace)
         return (await temporal.client.workflow_service.describe_namespace(request)).namespace_info.id
+
+
+async def _watch_temporal(stack: AsyncExitStack, settings: Settings, leadership: Leadership) -> None:
+    """Publish whether this process reaches Temporal, until `stack` closes."""
+    client = (await stack.enter_async_context(connect_temporal(settings, leadership.process.name))).client
+    request = DescribeNamespaceRequest(namespace=client.namespace)
+
+    async def probe() -> None:
+        try:
+            await client.workflow_service.describe_namespace(request, timeout=_TEMPORAL_TIMEOUT * get_slowdown())
+        except RPCError:
+            leadership.publish(reaches_temporal=False)
+            raise
+        leadership.publish(reaches_temporal=True)
+
+    controller = Controller(
+        "temporal-probe",
+        probe,
+        interval_s=_TEMPORAL_PROBE_INTERVAL_S,
+        keeps_real_time=True,
+        expected_errors=(RPCError,),
+    )
+    await stack.enter_async_context(ControllerRunner().run(controller))
 
 
 async def _watch_engine(

@@ -25,6 +25,8 @@ _RENEW_DEADLINE_S = LEASE_DURATION_S - 2
 _STORE_TIMEOUT_S = 4.0
 _PREFERENCE_WAIT_S = 4.0
 """How long a free lease is left to a better candidate."""
+_TEMPORAL_GRACE_S = 10.0
+"""How long the leader may be without Temporal while a candidate reaches it. It exceeds the age of any report."""
 _FAILURE_PENALTY_S = 60.0
 _SHUTDOWN_TIMEOUT_S = 30.0
 _FORGET_AFTER = timedelta(hours=1)
@@ -38,7 +40,7 @@ class Term:
 
     Attributes:
         has_local_engine: Whether `local-docker` is, or may become, the engine of this process.
-        is_takeover: The former leader did not release the lease, so its connections may still be open.
+        is_takeover: The former leader was lost or cut off from Temporal, so its connections may still be open.
         ended: Set when the process must stop leading. The fence stays open during a clean handover.
     """
 
@@ -80,6 +82,7 @@ class Leadership:
         self._disconnected: set[tuple[str, datetime]] = set()
         self._free_since = math.inf
         self._ending_since = math.inf
+        self._cut_off_since = math.inf
         self._penalty_until = 0.0
         self.is_stopping = False
         self._changed = asyncio.Event()
@@ -150,8 +153,7 @@ class Leadership:
 
     def find_better_candidate(self) -> NodeProcess | None:
         """Return a running process that should lead rather than this one."""
-        others = (each for each in self.table.running if each.is_candidate and each.id != self.process.id)
-        return next((each for each in others if self._rank(each) > self._rank(self.process)), None)
+        return next((each for each in self._list_successors() if self._rank(each) > self._rank(self.process)), None)
 
     async def _tick(self) -> None:
         try:
@@ -159,7 +161,7 @@ class Leadership:
                 await self._send_heartbeat()
         except Exception as error:
             # The others may have been unable to send theirs too.
-            self._silences = _Silences()
+            self._silences, self._cut_off_since = _Silences(), math.inf
             if self.term and self.term.ended.is_set():
                 self.hand_over()
             if isinstance(error, TimeoutError):
@@ -174,6 +176,7 @@ class Leadership:
             sent_at = read_uptime()
             self.table = await self._processes.heartbeat(self.process)
             self._silences.observe(self.table)
+            self._cut_off_since = min(self._cut_off_since, loop_time()) if self._is_cut_off() else math.inf
             if self.term:
                 self._review_term(self.term, sent_at)
             if self.term and loop_time() - self._ending_since > _SHUTDOWN_TIMEOUT_S:
@@ -191,7 +194,10 @@ class Leadership:
             self._ending_since = min(self._ending_since, loop_time())
             return
         better = self.find_better_candidate()
-        if better and self._has_node_engine(better) and not self._has_node_engine(self.process):
+        if loop_time() - self._cut_off_since >= _TEMPORAL_GRACE_S:
+            log.warning("handing over to a process that reaches Temporal")
+            self.hand_over()
+        elif better and self._has_node_engine(better) and not self._has_node_engine(self.process):
             log.info("handing over to the process that has the local engine", process=better.name)
             self.hand_over()
         elif term.has_local_engine != self._may_use_engine():
@@ -224,7 +230,7 @@ class Leadership:
         leader = self.table.leader
         # The lock of the data directory shows that an earlier process with this ID has ended.
         is_other = self.is_shared and leader is not None and leader.id != self.process.id
-        if leader and is_other and not self._silences.is_lost(leader):
+        if (leader and is_other and not self._silences.is_lost(leader)) or self._is_cut_off():
             self._free_since = math.inf
             return
         self._free_since = min(self._free_since, loop_time())
@@ -239,8 +245,17 @@ class Leadership:
                 each.model_copy(update={"is_leader": each.id == lease.holder}) for each in seen.processes
             )
             self.table, self._free_since = seen.model_copy(update={"lease": lease, "processes": processes}), math.inf
-            self.term = Term(fence, self._may_use_engine(), is_takeover=leader is not None)
+            is_takeover = leader is not None or not all(each.reaches_temporal for each in seen.running)
+            self.term = Term(fence, self._may_use_engine(), is_takeover)
             self._changed.set()
+
+    def _list_successors(self) -> list[NodeProcess]:
+        others = (each for each in self.table.running if each.id != self.process.id)
+        return [each for each in others if each.is_candidate and each.reaches_temporal]
+
+    def _is_cut_off(self) -> bool:
+        """Return whether this process lacks Temporal while another candidate reaches it."""
+        return not self.process.reaches_temporal and bool(self._list_successors())
 
     def _may_use_engine(self) -> bool:
         return self.is_alone or self.table.node.engine_id == self.process.engine_id

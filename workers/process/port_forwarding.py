@@ -28,6 +28,18 @@ def list_member_addresses(settings: Settings) -> list[SocketAddress]:
     return [each._replace(host=each.host or peer.host) for each in addresses if each.host in _WILDCARDS and each.port]
 
 
+def owns_peer_port(own: NodeProcess, table: ProcessTable) -> bool:
+    """Return whether a follower may listen on its peer port, which other processes on its machine may also have.
+
+    Of those, the leader gets the port, or else one with an API. A worker listens only while it leads.
+    """
+    port = parse_address(own.address).host, own.peer_port
+    listeners = (each for each in table.running if each.role != "worker" or each.id == table.lease.holder)
+    others = (each for each in listeners if each.id != own.id and each.address and each.peer_port)
+    rivals = [each for each in others if (parse_address(each.address).host, each.peer_port) == port]
+    return max([own, *rivals], key=lambda each: (each.id == table.lease.holder, each.role != "api", each.id)) is own
+
+
 def find_forwarding_host(own: NodeProcess, table: ProcessTable) -> str:
     """Return the leader's host, or "" if there is none or another process may need the ports of this machine."""
     others = (each for each in table.running if each.id != own.id and each.role != "api")

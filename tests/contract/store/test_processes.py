@@ -178,3 +178,33 @@ async def test_shutdown_that_hangs_does_not_keep_the_lease(
         assert await second.wait_for_term()
         assert first.term
         assert first.term.fence.is_closed
+
+
+@on_postgresql
+async def test_leader_without_temporal_yields_only_to_a_candidate_that_has_it(
+    url: str, store: SqlStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(leadership, "_TEMPORAL_GRACE_S", 0.05)
+    monkeypatch.setattr(leadership, "_PREFERENCE_WAIT_S", 0.0)
+    await store.processes.initialize_node(NodeRecord(name="node", engine_id="first"))
+    async with (
+        join(url, "a", engine_id="first") as (first, link),
+        join(url, "b", reaches_temporal=False) as (second, other),
+        join(url, "api", role="api"),
+    ):
+        term = first.term
+        assert term
+        first.publish(reaches_temporal=False)
+        await link.wait_for_heartbeats(20)
+        assert not term.ended.is_set()
+
+        second.publish(reaches_temporal=True)
+        await term.ended.wait()
+        await first.resign()
+        successor = await second.wait_for_term()
+        assert successor
+        await other.wait_for_heartbeats(20)
+        assert (first.term, successor.is_takeover, successor.ended.is_set()) == (None, True, False)
+
+        first.publish(reaches_temporal=True)
+        await successor.ended.wait()

@@ -12,14 +12,14 @@ import pytest
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
-from iarnet.models.node_process import LeaderLease, NodeProcess, NodeRecord, ProcessTable
+from iarnet.models.node_process import LeaderLease, NodeProcess, NodeRecord, ProcessRole, ProcessTable
 from iarnet.network.membership.state import MembershipFiles
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.tunnels.identity import KEY_FILE, load_identity
 from tests.support.stores import new_store
 from workers.adapters.identity import NodeIdentity
-from workers.process.port_forwarding import find_forwarding_host, forward_ports, list_member_addresses
+from workers.process.port_forwarding import find_forwarding_host, forward_ports, list_member_addresses, owns_peer_port
 
 now = partial(datetime.now, UTC)
 
@@ -83,6 +83,22 @@ def test_follower_forwards_only_from_a_machine_of_its_own(tmp_path: Path) -> Non
     assert [find_forwarding_host(each, table) for each in processes[1:]] == ["", "10.0.0.1"]
     assert [each.port for each in list_member_addresses(Settings(data_dir=tmp_path))] == [50051, 50052]
     assert list_member_addresses(Settings(data_dir=tmp_path, peer_listen_addr="10.0.0.2:50051")) == []
+
+
+def test_one_process_on_each_machine_gets_the_peer_port() -> None:
+    def describe(id: str, host: str, role: ProcessRole, port: int = 50051) -> NodeProcess:
+        return NodeProcess(
+            id=id, name=id, role=role, address=f"{host}:1", peer_port=port, started_at=now(), heartbeat_at=now()
+        )
+
+    processes = (
+        *(describe("leader", "a", "worker"), describe("beside", "a", "node"), describe("own", "a", "api", 5)),
+        *(describe("candidate", "b", "node"), describe("front", "b", "api")),
+        *(describe("first", "c", "api"), describe("second", "c", "api"), describe("standby", "c", "worker")),
+    )
+    table = ProcessTable(node=NodeRecord(), lease=LeaderLease(holder="leader"), processes=processes, read_at=now())
+    owners = [each.id for each in processes if each.role != "worker" and owns_peer_port(each, table)]
+    assert owners == ["own", "candidate", "second"]
 
 
 async def test_forwarded_connection_ends_with_the_forwarding() -> None:
