@@ -1,6 +1,6 @@
 """Activities of `CertificateWatch`: read a certificate's status, issue one, and record errors."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 
 from temporalio import activity
@@ -45,7 +45,8 @@ async def ensure_certificate_watch(
 class CertificateActivities:
     """Activities that manage TLS certificates. `issuers` maps a certificate kind to its issuer.
 
-    `local_gateway` is the only one that the console's domain needs, so a lost provider does not block its renewal.
+    `get_local_gateway` returns the only one that the console's domain needs, so that a lost provider does not block
+    its renewal. A gateway container exists only while its engine is attached.
     """
 
     def __init__(
@@ -55,9 +56,9 @@ class CertificateActivities:
         gateway: Gateway,
         issuers: Mapping[str, CertificateIssuer],
         clock: Clock,
-        local_gateway: Gateway | None = None,
+        get_local_gateway: Callable[[], Gateway] | None = None,
     ) -> None:
-        self._local_gateway = local_gateway or gateway
+        self._get_local_gateway = get_local_gateway or (lambda: gateway)
         self._store = store
         self._secrets = secrets
         self._gateway = gateway
@@ -157,7 +158,7 @@ class CertificateActivities:
         await self._refresh(app)
 
     async def _refresh(self, app: str) -> None:
-        await (self._gateway if app else self._local_gateway).refresh(app)
+        await (self._gateway if app else self._get_local_gateway()).refresh(app)
 
     async def _save(self, pair: IssuedCertificate, kind: CertificateKind) -> None:
         await self._secrets.put(pair.certificate.key, pair.key)

@@ -481,8 +481,10 @@ def _validate(layer: ConfigLayer) -> Settings:
 
 def _find_base_domain_requirement(settings: Settings) -> str:
     gateway = settings.gateway
-    if not (settings.tls.enabled and gateway.enabled and settings.docker.host_network):
-        return "tls.enabled, gateway.enabled and docker.host_network"
+    if not (settings.tls.enabled and gateway.enabled):
+        return "tls.enabled and gateway.enabled"
+    if not (settings.docker.host_network or gateway.remote):
+        return "gateway.remote or docker.host_network"
     if not (gateway.acme.agree or gateway.is_internal_name(settings.base_domain)):
         return "gateway.acme.agree, or an entry in gateway.internal_ca_names"
     return ""

@@ -79,7 +79,7 @@ async def open_local_gateway(
     async with AsyncExitStack() as stack:
         # Stop an idle Envoy that a crashed process left running, and that this one never needed.
         stack.push_async_callback(_retain_envoy_if_used, settings, store)
-        used = partial(_is_used, store, provider_id, include_domains=settings.gateway.enabled)
+        used = partial(is_gateway_needed, store, provider_id, include_domains=settings.gateway.enabled)
         lazy = LazyGateway(partial(_start_envoy, stack, settings, store, secrets, mesh), used, noop)
         stack.push_async_callback(lazy.aclose)
         await lazy.start_if_needed()
@@ -130,7 +130,8 @@ def create_peer_gateway(
     return PeerGateway(store, secrets, lambda: provider.info, call, mesh)
 
 
-async def _is_used(store: Store, provider_id: str, *, include_domains: bool) -> bool:
+async def is_gateway_needed(store: Store, provider_id: str, *, include_domains: bool) -> bool:
+    """Return whether a provider's gateway has services, or with `include_domains` whether the node has a domain."""
     return bool(
         await store.traffic.is_gateway_used(provider_id)
         or (include_domains and await store.domains.list(with_console=True))
@@ -145,7 +146,7 @@ async def _retain_envoy_if_used(settings: Settings, store: Store) -> bool:
     paths = prepare_envoy_paths(settings.data_dir / "gateway")
     if await find_envoy(paths) is None:
         return False
-    if await _is_used(store, LOCAL_PROVIDER_ID, include_domains=False):
+    if await is_gateway_needed(store, LOCAL_PROVIDER_ID, include_domains=False):
         return True
     await stop_envoy(paths)
     return False

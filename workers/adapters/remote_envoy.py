@@ -7,6 +7,7 @@ from pathlib import Path
 
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.providers.docker.gateway_container import GatewayContainer
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
@@ -65,12 +66,13 @@ async def start_remote_gateway(
     surroundings = create_tunnel_host(settings, paths.directory, container.remove, mesh, host)
     tunnels = TunnelSync(provider_id, ads, admin, surroundings)
     select_borrowed = partial(create_borrowed_domains(settings, store).select, provider_id)
+    is_local = provider_id == LOCAL_PROVIDER_ID
     gateway = EnvoyGateway(
         store.traffic,
         provider_id,
         ads,
         admin,
-        IngressDomainSync(store.domains, secrets, ads, ports, is_local=False, select_borrowed=select_borrowed),
+        IngressDomainSync(store.domains, secrets, ads, ports, is_local=is_local, select_borrowed=select_borrowed),
         health_log=None,
         access_log=REMOTE_ACCESS_LOG,
         publish_address=address,

@@ -10,6 +10,7 @@ import structlog
 
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, SpecMismatch
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.providers.base import ImageSource, Provider
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
@@ -18,7 +19,7 @@ from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.lazy import LazyGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
-from workers.adapters.gateways import NodeGateways
+from workers.adapters.gateways import NodeGateways, is_gateway_needed
 
 DEFAULT_GATEWAY_IMAGE = GatewayImage(DEFAULT_BASE_IMAGE)
 """Envoy needs this image's C library, and the socket relay needs its Perl."""
@@ -80,7 +81,10 @@ class RemoteGateways:
         if container.retired and not await self._is_still_serving(id, container):
             return
         stack = AsyncExitStack()
-        lazy = LazyGateway(partial(self._start, stack, id, container, provider.info.host), partial(self._is_used, id))
+        # A node in a container has this gateway instead of a local Envoy, so it serves all of the node's domains.
+        has_domains = id == LOCAL_PROVIDER_ID and not container.retired
+        is_needed = partial(is_gateway_needed, self._store, id, include_domains=has_domains)
+        lazy = LazyGateway(partial(self._start, stack, id, container, provider.info.host), is_needed)
         preparing = asyncio.create_task(_prepare_image(provider, container, images))
         self._remotes[id] = _RemoteGateway(lazy, stack, container, preparing)
         self._gateways.add(id, lazy)
@@ -136,12 +140,9 @@ class RemoteGateways:
             self._gateways.remove(provider_id)
             await stack.aclose()
 
-    async def _is_used(self, provider_id: str) -> bool:
-        return await self._store.traffic.is_gateway_used(provider_id)
-
     async def _is_still_serving(self, provider_id: str, container: GatewayContainer) -> bool:
         """Return whether a disabled gateway still serves traffic. Assume so if the engine is unreachable."""
-        if not await self._is_used(provider_id):
+        if not await self._store.traffic.is_gateway_used(provider_id):
             return False
         try:
             return await container.is_running()

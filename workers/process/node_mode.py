@@ -44,7 +44,7 @@ def resolve_node_mode(settings: Settings, environment: NodeEnvironment) -> Setti
 
     Raises:
         PrerequisiteMissing: The mode is `k8s`, but the node has no cluster.
-        InvalidConfig: A Kubernetes setting would have no effect.
+        InvalidConfig: A Kubernetes setting, or the base domain, would have no effect.
     """
     cluster = settings.kubernetes
     has_cluster = bool(cluster.kubeconfig or environment.service_account)
@@ -64,6 +64,12 @@ def resolve_node_mode(settings: Settings, environment: NodeEnvironment) -> Setti
     if cluster.context and not cluster.kubeconfig:
         hint = "Set kubernetes.kubeconfig, or remove the context."
         raise InvalidConfig("A context requires a kubeconfig.", where="kubernetes.context", hint=hint)
+    if settings.base_domain and mode == "k8s" and not (settings.docker.host_network or settings.docker.host):
+        raise InvalidConfig(
+            "`base_domain` requires a gateway on the node's own Docker engine, but this node uses only a cluster.",
+            where="base_domain",
+            hint="Remove the setting, and add each domain with `iarnet domains create`.",
+        )
     return settings.model_copy(update={"mode": mode})
 
 

@@ -8,7 +8,7 @@ from workers.wiring.base import Wiring
 def wire_traffic(node: NodeAdapters) -> Wiring:
     """Wire certificates, the mesh of gateways, relays and the firewall."""
     certificates = CertificateActivities(
-        node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock, node.gateway.local
+        node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock, lambda: node.gateway.local
     )
     controllers = [node.mesh.controller, node.firewall.controller, node.model_paths.controller]
     return Wiring(

@@ -20,10 +20,11 @@ import yaml
 
 from iarnet.config.settings import load_settings
 from tests.conftest import skip_missing
+from tests.support.node.busybox import render_manifest, server
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.node.temporal_cli import Workstation
-from tests.support.node.topology import ROOT
+from tests.support.node.topology import FILE, ROOT, build_temporal_image
 from tests.support.ports import find_free_port
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
@@ -203,16 +204,20 @@ def test_image_refuses_to_share_temporals_loopback(image: str, docker_url: str, 
     assert ("cannot be isolated" in output, reason in output) == (True, True), output
 
 
-def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_name: str, tmp_path: Path) -> None:
+def find_compose() -> Path:
     setup = [sys.executable, ROOT / "tools" / "setup" / "machine.py", "docker-compose"]
     if (done := subprocess.run(setup, capture_output=True, text=True, check=False)).returncode:
         skip_missing(f"Docker Compose 5 ({done.stderr.strip()[-300:]})")
+    return Path(done.stdout.splitlines()[-1]) / "docker-compose"
+
+
+def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_name: str, tmp_path: Path) -> None:
+    program = find_compose()
     (override := tmp_path / "override.yaml").write_text(json.dumps({"services": {"iarnet": {"image": image}}}))
     variables = {"LOG_LEVEL": "warning", "API_PORT": "0", "DOCKER_SOCKET": docker_url.removeprefix("unix://")}
     variables |= {key: str(find_free_port()) for key in ("TEMPORAL_PORT", "TEMPORAL_UI_PORT")}
 
     def compose(*words: str) -> str:
-        program = Path(done.stdout.splitlines()[-1]) / "docker-compose"
         files = ("--file", ROOT / "compose.yaml", "--file", override, "--project-name", node_name)
         return run(program, *files, *words, env=os.environ | variables | {"DOCKER_HOST": docker_url})
 
@@ -231,6 +236,81 @@ def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_nam
         assert [httpx.get(runs, auth=("", each), trust_env=False).status_code for each in ("", key)] == [403, 200]
     finally:
         compose("down", "--volumes")
+
+
+def test_temporal_compose_file_serves_a_base_domain_through_a_takeover(
+    image: str, docker_url: str, node_name: str, tmp_path: Path
+) -> None:
+    """Only the images and the host's ports differ from the guide. It starts without the domain, and then adds it."""
+    program, temporal = find_compose(), {"image": build_temporal_image(tmp_path / "temporal", docker_url)}
+    ports, ca = {port: find_free_port() for port in (80, 443, 8083, 8233)}, tmp_path / "ca.pem"
+    gateway = {"IARNET_GATEWAY__HTTP_PORT": ports[80], "IARNET_GATEWAY__HTTPS_PORT": ports[443]}
+    services = {
+        **dict.fromkeys(("temporal-schema", "temporal", "temporal-ui"), temporal),
+        "credentials": {"image": image},
+        "api": {"image": image, "environment": gateway, "volumes": [f"{tmp_path}/composed:/composed"], "ports": 0},
+        "worker": {"image": image, "environment": gateway | {"IARNET_DOCKER__PUBLISH_ADDRESS": "127.0.0.1"}},
+    }
+    published = json.dumps([f"127.0.0.1:{ports[port]}:{port}" for port in (8083, 8233)])
+    text = json.dumps({"services": services}).replace('"ports": 0', f'"ports": !override {published}')
+    (override := tmp_path / "override.yaml").write_text(text)
+    (tmp_path / "composed").mkdir()
+    variables = {"BASE_DOMAIN": "lab.test", "IARNET_NODE_NAME": node_name, "DOCKER_HOST": docker_url}
+    env, files = os.environ | variables | {"DOCKER_SOCKET": docker_url.removeprefix("unix://")}, [FILE, override]
+
+    def compose(*words: str) -> str:
+        return run(program, *(f"--file={each}" for each in files), "--project-name", node_name, *words, env=env)
+
+    def cli(*words: str) -> str:
+        return compose("exec", "-T", "api", "iarnet", *words)
+
+    def curl(url: str, *options: str) -> str:
+        targets = (*(f":{port}:127.0.0.1:{bound}" for port, bound in ports.items()), "::127.0.0.1:")
+        routes = (word for each in targets for word in ("--connect-to", each))
+        argv = ["curl", "-fsLm10", "--noproxy", "*", *routes, *options, url]
+        argv += ["--cacert", str(ca)] if ca.exists() else []
+        return subprocess.run(argv, capture_output=True, text=True, check=False).stdout
+
+    def find_leader() -> str:
+        query = "SELECT process::json->>'name' FROM node_processes JOIN leader_lease ON holder = id"
+        return compose("exec", "-T", "postgresql", "psql", "-qXAt", "--username=iarnet", "-c", query).strip()
+
+    def wait_until_healthy(url: str, *options: str) -> None:
+        health = f"{url}/api/health"
+        until(lambda: json.loads(curl(health, *options) or "{}").get("status") == "ok", f"{url} is healthy", 90)
+
+    def deploy(*names: str) -> str:
+        (tmp_path / "composed" / "iarnet.yaml").write_text(render_manifest(*map(server, names)))
+        return cli("deploy", "/composed")
+
+    try:
+        compose("up", "--no-build", "--detach")
+        wait_until_healthy("http://localhost:8083")
+        assert_serves_console(f"http://127.0.0.1:{ports[8083]}")
+
+        files.insert(1, ROOT / "deploy" / "temporal" / "base-domain.yml")
+        compose("up", "--no-build", "--detach")
+        wait_until_healthy("https://localhost:8083", "--insecure")
+        ca.write_text(cli("domains", "ca"))
+        wait_until_healthy("http://console.lab.test")  # the gateway redirects, before it has any service
+        assert (url := f"https://composed.lab.test:{ports[443]}") in deploy("web")
+        assert curl(url) == "ok\n"
+        link = urlsplit(cli("node", "temporal", "ui").strip())
+        runs, key = f"https://{link.netloc}/api/v1/namespaces/iarnet/workflows", link.fragment.partition("key=")[2]
+        assert "change.composed" in curl(runs, "--user", f":{key}")
+
+        # A worker is named after its container.
+        run("docker", "--host", docker_url, "kill", lost := find_leader())
+        assert curl(url) == "ok\n"
+        until(lambda: find_leader() not in ("", lost), "the other worker takes over")
+        wait_until_healthy("http://console.lab.test")
+        deploy("web", "admin")
+        assert curl("https://admin.composed.lab.test") == "ok\n"
+        cli("apps", "rm", "composed", "--yes")
+        assert not curl(url)
+    finally:
+        print(compose("ps", "--all"), compose("logs", "--tail=40"))
+        compose("down", "--volumes", "--timeout=1")
 
 
 @dataclass(frozen=True)

@@ -6,6 +6,7 @@ The file's own commands and settings are used; only hosts, ports and paths are r
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -25,6 +26,18 @@ from tests.support.providers.docker_engine import sweeping_client
 
 ROOT = Path(__file__).parents[3]
 FILE = ROOT / "docker-compose.temporal.yml"
+_UI_MODULE = "github.com/temporalio/ui-server/v2"
+# The entrypoint needs `pipefail`, and the health check `nc -z`, as in Alpine.
+_TEMPORAL_DOCKERFILE = """
+FROM debian:bookworm-slim
+RUN apt-get update && apt-get install --yes netcat-openbsd && ln -sf bash /bin/sh && useradd --uid 1000 temporal
+COPY temporal-server temporal-sql-tool ui-server /usr/local/bin/
+COPY entrypoint.sh /etc/temporal/
+COPY docker.yaml /etc/temporal/config/
+WORKDIR /etc/temporal
+USER temporal
+CMD ["ui-server", "--env", "docker", "start"]
+"""
 _PORTS = (
     "FRONTEND_HTTP",
     *(f"{service}_GRPC" for service in ("FRONTEND", "HISTORY", "MATCHING", "WORKER")),
@@ -168,15 +181,28 @@ def run_topology(directory: Path, docker_url: str, host: str = "127.0.0.1") -> I
 def run_ui_server(directory: Path, port: int, proxy_address: str) -> Iterator[None]:
     """Run the service `temporal-ui`, with the configuration template that its image contains."""
     program = _programs("temporal-ui") / "ui-server"
-    module = ["go", "mod", "download", "-json", "github.com/temporalio/ui-server/v2"]
-    root = json.loads(subprocess.check_output(module, cwd=ROOT / "tools" / "setup" / "temporal-ui", timeout=600))[
-        "Dir"
-    ]
+    root = _find_sources("temporal-ui", _UI_MODULE)
     settings = load_compose_file()["services"]["temporal-ui"]["environment"]
     settings |= {"TEMPORAL_ADDRESS": proxy_address, "TEMPORAL_UI_PORT": port}
     argv, log = [program, "--root", root, "--env", "docker", "start"], directory / "ui.log"
     with _running(argv, log, settings, lambda: "server started" in log.read_text()):
         yield
+
+
+def build_temporal_image(directory: Path, docker_url: str) -> str:
+    """Build a substitute for the file's three `temporalio` images, with their user and files, and return its name."""
+    name = "iarnet-test:temporal"
+    directory.mkdir()
+    for file in (
+        *_programs("temporal").iterdir(),
+        _programs("temporal-ui") / "ui-server",
+        _find_sources("temporal", "go.temporal.io/server") / "docker/scripts/sh/entrypoint.sh",
+        _find_sources("temporal-ui", _UI_MODULE) / "config/docker.yaml",
+    ):
+        shutil.copyfile(file, directory / file.name).chmod(0o755)
+    (directory / "Dockerfile").write_text(_TEMPORAL_DOCKERFILE)
+    subprocess.run(["docker", "--host", docker_url, "build", "--tag", name, directory], timeout=600, check=True)
+    return name
 
 
 @contextmanager
@@ -202,6 +228,12 @@ def _programs(name: str) -> Path:
     if done.returncode:
         skip_missing(f"Temporal's server: {done.stderr.strip()}")
     return Path(done.stdout.splitlines()[-1])
+
+
+def _find_sources(name: str, module: str) -> Path:
+    """Return the directory of the Go module from which the named programs are built."""
+    command = ["go", "mod", "download", "-json", module]
+    return Path(json.loads(subprocess.check_output(command, cwd=ROOT / "tools" / "setup" / name, timeout=600))["Dir"])
 
 
 def _mounted(service: Mapping[str, Any]) -> str:

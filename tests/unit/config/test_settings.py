@@ -59,6 +59,12 @@ def load(tmp_path):
         ("tls:\n  enabled: true\n  key_file: key", 2, "requires both cert_file and key_file", ""),
         ("base_domain: '*.example.org'", 1, "must be a domain name", ""),
         ("base_domain: lab.internal", 1, "requires tls.enabled", ""),
+        (
+            "base_domain: lab.internal\ntls: {enabled: true}\ndocker: {host_network: false}\ngateway: {remote: false}",
+            1,
+            "requires gateway.remote",
+            "",
+        ),
         ("base_domain: example.org\ntls: {enabled: true}", 1, "requires gateway.acme.agree", ""),
         ("node_name: My_Node", 1, "`node_name`", ""),
         ("database_url: mysql://u:pw@h/x", 1, "must start with sqlite://", ""),

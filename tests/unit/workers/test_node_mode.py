@@ -85,3 +85,10 @@ def test_only_detected_mode_falls_back_to_docker(tmp_path: Path, mode: Any, host
 def test_cluster_node_uses_docker_only_if_configured(tmp_path: Path, mode: Any, host: str, expected: bool) -> None:
     settings = Settings(data_dir=tmp_path, mode=mode, docker=DockerSettings(host=host))
     assert uses_local_docker(settings) == expected
+
+
+def test_base_domain_in_a_container_needs_an_engine() -> None:
+    settings = Settings(data_dir="/unused", base_domain="lab.test", docker={"host_network": False})
+    assert resolve_node_mode(settings, MACHINE).mode == "standalone"
+    with pytest.raises(IarnetError, match="uses only a cluster"):
+        resolve_node_mode(settings, POD)
