@@ -10,6 +10,6 @@ class NodeSelectionActivities:
         self._node = node
 
     @activity.defn
-    async def select_node(self, app: str = "") -> str:
-        """Return the node that executes the activities of an application, or those of none."""
+    async def select_node(self) -> str:
+        """Return the node's name."""
         return self._node

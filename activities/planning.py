@@ -130,7 +130,7 @@ class PlanningActivities:
         self._record_replacements = record_replacements
         self._settings = settings
         self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
-        self._selector = ProviderSelector(store, providers, node, images, contexts or PlacementContexts(store, node))
+        self._selector = ProviderSelector(store, providers, images, contexts or PlacementContexts(store, node))
         self._members = MembershipPlanner(store, providers)
         self._images = images
         self._clock = clock
@@ -186,7 +186,7 @@ class PlanningActivities:
                 else:
                     plan, carried = await self._plan_teardown(prepare, snapshot), CarriedData()
                 plan = await self._files.review(prepare, plan, target.revision if target else None, snapshot, carried)
-                plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
+                plan = _assign_batches(_assign_task_queues(plan, prepare.deployment.node))
                 plan = _add_settings(plan, prepare, settings)
                 _check_size(plan)
             if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
@@ -601,15 +601,15 @@ def _moves_instance_name(revision: Revision, placement: Placement, snapshot: App
     )
 
 
-def _assign_task_queues(plan: Plan, snapshot: AppStateSnapshot, node: str) -> Plan:
-    """Assign each operation the task queue of the node that can execute it."""
+def _assign_task_queues(plan: Plan, node: str) -> Plan:
+    """Assign each operation one of the node's task queues."""
 
     def queue(operation: Operation) -> str:
         if operation.kind == "build":
             return build_task_queue(node)
         if operation.kind == "commit":
             return ""
-        return node_task_queue(snapshot.states[operation.provider_id].info.home or node)
+        return node_task_queue(node)
 
     routed = tuple(op.model_copy(update={"queue": queue(op)}) for op in plan.operations)
     return plan.model_copy(update={"operations": routed})

@@ -167,7 +167,7 @@ class WatchActivities:
 
     @activity.defn
     async def get_home_node(self, provider_id: str) -> str:
-        """Return the node that can reach the provider. Raises `NotFound` for an unknown provider."""
+        """Return the name under which the node has attached a provider. Raises `NotFound` for an unknown provider."""
         states = {s.info.id: s for s in await self._store.providers.list_states()}
         if provider_id not in states:
             raise NotFound(f"Provider {provider_id} not found.", where=provider_id, hint="iarnet providers ls")

@@ -20,7 +20,7 @@ class AnalyzeApp:
         """Analyze the commit on the application's controlling node."""
         require_workflow_id(f"analyze.{request.app}.*")
         node = await workflow.execute_local_activity_method(
-            NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+            NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
         set_search_attributes(app=request.app, node=node)
         return await execute_on_node(

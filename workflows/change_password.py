@@ -65,7 +65,7 @@ class ChangePassword:
 
     async def _switch(self) -> PasswordSwitch:
         node = await workflow.execute_local_activity_method(
-            NodeSelectionActivities.select_node, self._resource, **LOCAL_ACTIVITY_OPTIONS
+            NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
         return await execute_on_node(
             node_task_queue(node),

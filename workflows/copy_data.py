@@ -22,7 +22,7 @@ class CopyData:
         require_workflow_id(change_workflow_id(request.resource))
         set_search_attributes(app=request.resource)
         node = await workflow.execute_local_activity_method(
-            NodeSelectionActivities.select_node, request.resource, **LOCAL_ACTIVITY_OPTIONS
+            NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
         await execute_on_node(
             node_task_queue(node),

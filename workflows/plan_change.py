@@ -31,7 +31,7 @@ class PlanChange:
         """Return the plan that a deployment of `request` would execute."""
         require_workflow_id(f"plan.{request.app}.*")
         node = await workflow.execute_local_activity_method(
-            NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+            NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
         set_search_attributes(app=request.app, cause=request.cause, node=node)
         commit = await self._import_and_analyze(request, node) if request.revision is None else ""

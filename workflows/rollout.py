@@ -66,7 +66,7 @@ class Rollout:
         request = self._request
         try:
             node = await workflow.execute_local_activity_method(
-                NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+                NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
             )
             return await execute_on_node(
                 node_task_queue(node),

@@ -24,7 +24,7 @@ class SelectProviders:
         """Compute the placement on the application's controlling node."""
         require_workflow_id(f"select.{request.app}.*")
         node = await workflow.execute_local_activity_method(
-            NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+            NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
         set_search_attributes(app=request.app, node=node)
         return await execute_on_node(

@@ -59,7 +59,7 @@ class ServeModel:
         await execute_locked("DeployResource", name, DeployResourceRequest(resource=name), ResourceResult)
         raise_if_cancelled()
         node = await workflow.execute_local_activity_method(
-            NodeSelectionActivities.select_node, name, **LOCAL_ACTIVITY_OPTIONS
+            NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
         queue = node_task_queue(node)
         await execute_on_node(

@@ -34,7 +34,7 @@ class TransferFiles:
         try:
             require_workflow_id(f"transfer.{request.app}.*")
             node = request.node or await workflow.execute_local_activity_method(
-                NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+                NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
             )
             queue, start = node_task_queue(node), TransferActivities.start_transfer_helper
             await execute_on_node(queue, start, helper, summary=f"mount {request.key}", options=DEPLOY_OPTIONS)

@@ -144,8 +144,7 @@ async def delete_saved_files(
     saved = await _find_saved_files(context.store, app, files_id)
     await expire_saved_files(context.store, saved)
     if saved.storage == "container":
-        homes = {state.info.id: state.info.home for state in await context.store.providers.list_states()}
-        run = await starter.prune(PruneRequest(node=homes.get(saved.provider_id, ""), scope="deleted-files"))
+        run = await starter.prune(PruneRequest(node=context.node, scope="deleted-files"))
         report: PruneReport = await runs.result(run.workflow_id, run.run_id, PruneReport)
         if problem := next((each for each in report.problems if each.where == saved.id), None):
             hint = "The container is removed when the node is next pruned."

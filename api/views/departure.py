@@ -46,7 +46,7 @@ async def load_leave_plan(context: ApiContext, node_name: str) -> LeavePlan:
         if lease.instances or lease.volumes or (lease.volumes is None and not is_task_app(lease.app))
     ]
     own_id = context.membership.node_id if context.membership else ""
-    infos = (state.info for state in await store.providers.list_states() if state.info.home == context.node)
+    infos = (state.info for state in await store.providers.list_states())
     peers = {info.id: info for info in infos if info.node_id not in ("", own_id) and not info.is_revoked}
     found: defaultdict[tuple[str, str], tuple[list[str], list[str]]] = defaultdict(lambda: ([], []))
     for instance in await store.instances.list():

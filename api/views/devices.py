@@ -20,10 +20,8 @@ from iarnet.store.base import Store
 async def load_devices(context: ApiContext, projects: ProjectFilter) -> DeviceList:
     """Return the devices of the providers that this node can place work on."""
     known = await context.store.providers.list_states()
-    # Another node on this store has its own entry for each peer, and so has each adoption.
-    states = [
-        s for s in known if not s.info.node_id or (s.info.home == context.node and not s.info.adopted_origin_id)
-    ]
+    # Each adoption has its own entry for a peer.
+    states = [state for state in known if not state.info.adopted_origin_id]
     with_devices = [state for state in states if state.capacity.devices]
     listed = [each for state in with_devices for each in await _describe(context.store, state, projects)]
     counted = [

@@ -39,7 +39,7 @@ async def resolve_pool(
     if unknown := [id for id in body.providers if id not in providers]:
         hint = "List providers with `iarnet providers ls`."
         raise NotFound(f"Provider {unknown[0]!r} not found.", where="providers", hint=hint)
-    known, former = await _list_nodes(context, states), previous.nodes if previous else ()
+    known, former = await _list_nodes(context), previous.nodes if previous else ()
     return Pool(
         name=name,
         description=body.description,
@@ -142,13 +142,11 @@ async def list_pool_apps(store: Store, pool: str) -> list[tuple[str, str]]:
     ]
 
 
-async def _list_nodes(context: ApiContext, states: Sequence[ProviderState]) -> list[PoolNode]:
-    """Return this node, its verified peers, and the other nodes on its store."""
+async def _list_nodes(context: ApiContext) -> list[PoolNode]:
+    """Return this node and its verified peers."""
     own = PoolNode(id=context.membership.node_id if context.membership else "", name=context.node)
     peers = (peer.info for peer in await context.store.peers.list_peers(context.node) if peer.verified)
-    nodes = [own, *(PoolNode(id=peer.id, name=peer.name) for peer in peers if peer.id != own.id)]
-    homes = {state.info.home for state in states} - {"", *(node.name for node in nodes)}
-    return [*nodes, *(PoolNode(id="", name=home) for home in sorted(homes))]
+    return [own, *(PoolNode(id=peer.id, name=peer.name) for peer in peers if peer.id != own.id)]
 
 
 def _find_node(key: str, known: Sequence[PoolNode], former: Sequence[PoolNode]) -> PoolNode:

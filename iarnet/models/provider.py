@@ -144,7 +144,7 @@ class ProviderInfo(Value):
 
     Attributes:
         public_host: The name of its host in links, if that is not `host`.
-        home: The node that is connected to it; its activities run on that node's task queue.
+        home: The name of this node when it last attached or listed the provider.
         machine: Names the host of a provider that shares it with others. Their capacity exists only once.
         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.

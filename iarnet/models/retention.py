@@ -73,7 +73,7 @@ class ExpiredHistory(Value):
 
 
 class PruneRequest(WorkflowRequest):
-    """Input of `Prune`. Without `node`, any node applies its own policy."""
+    """Input of `Prune`. `node` is the node's name, if the caller knows it."""
 
     node: str = ""
     scope: PruneScope = "retention"

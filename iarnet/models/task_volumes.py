@@ -104,14 +104,12 @@ class VolumeStatus(Value):
 
     Attributes:
         provider_id: The provider that has the volume; empty if it has not been created yet.
-        home: The node that is connected to that provider.
         obstacle: Why nothing may mount it now, as a predicate such as "is being moved".
         is_reachable: Whether its provider responds.
         copies: The providers that have a complete copy, and whether that is current.
     """
 
     provider_id: str = ""
-    home: str = ""
     obstacle: str = ""
     is_reachable: bool = True
     copies: dict[str, bool] = {}

@@ -15,7 +15,7 @@ IDLE_TIMEOUT_S = 3 * RENEWAL_INTERVAL_S
 
 
 class TransferRequest(WorkflowRequest):
-    """Input of `TransferFiles`. `node` is the home of the provider, if it has one."""
+    """Input of `TransferFiles`. `node` is the node's name, if the caller knows it."""
 
     app: AppName
     key: str

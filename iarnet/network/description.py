@@ -58,7 +58,7 @@ async def describe_node(
         StoreUnavailable: The database does not respond.
     """
     known = await store.providers.list_states()
-    states = [state for state in known if state.info.home == settings.node_name and state.info.origin != "discovered"]
+    states = [state for state in known if state.info.origin != "discovered"]
     allocations = sum([len(await store.ledger.list_leases(state.info.id)) for state in states])
     own = select_distinct_machines([state for state in states if state.info.origin == "internal"])
     lendable = (state for state in states if not state.info.is_cloud_machine)

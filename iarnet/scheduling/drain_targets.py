@@ -37,12 +37,12 @@ class DrainPlanner:
     def __init__(self, source: ProviderState, states: Iterable[ProviderState], target: ProviderState | None) -> None:
         self._source = source.info
         self._is_target_requested = target is not None
-        # The data passes through one node, and an adopted application stays among its origin's providers.
+        # An adopted application stays among its origin's providers.
         self._candidates = {
             s.info.id: s
             for s in ([target] if target else states)
             if s.info.id != source.info.id and s.info.runs_containers
-            if (s.info.home, s.info.adopted_origin_id) == (source.info.home, source.info.adopted_origin_id)
+            if s.info.adopted_origin_id == source.info.adopted_origin_id
         }
 
     def plan(self, state: MoveState, features: AppFeatures, context: PlacementContext) -> MovePlan:

@@ -55,7 +55,6 @@ async def load_volume_status(
     )
     return VolumeStatus(
         provider_id=id,
-        home=state.info.home if state else "",
         obstacle=await _find_obstacle(store, name),
         is_reachable=state is not None and state.status != "unreachable",
         copies={each.provider_id: each.is_current for each in own},

@@ -68,7 +68,7 @@ class ClaimService:
         """
         node = self.tasks.policy.node
         infos = [state.info for state in await self.tasks.store.providers.list_states()]
-        if not (ids := tuple(i.id for i in infos if i.home == node and i.origin == "internal" and i.runs_containers)):
+        if not (ids := tuple(i.id for i in infos if i.origin == "internal" and i.runs_containers)):
             raise InsufficientCapacity(
                 f"Node {node} has no container engine.", where=node, hint="Run `iarnet doctor`."
             )

@@ -279,16 +279,12 @@ class TaskDispatcher:
         return IDLE_S
 
     async def _send_notices(self, tasks: Sequence[Task]) -> None:
-        homes = {state.info.id: state.info.home for state in await self._store.providers.list_states()}
-
         def build_notice(task: Task) -> TaskNotice:
             if task.build and task.awaits_build:
                 return TaskNotice(node=self._policy.node, build_id=task.build_id)
             if task.state in WAITING_STATES:
                 return TaskNotice(message=task.message)
-            attempt = task.active_attempt
-            node = (attempt and homes.get(attempt.provider_id)) or self._policy.node
-            return TaskNotice(node=node, is_allocation=task.kind == "allocation")
+            return TaskNotice(node=self._policy.node, is_allocation=task.kind == "allocation")
 
         await asyncio.gather(*(self.workflows.notify(task, build_notice(task)) for task in tasks))
 

@@ -34,14 +34,12 @@ class GangMachines:
     """The machines of a node's network.
 
     Attributes:
-        node: This node's name.
-        get_address: Returns the `host:port` that it advertises, or "".
+        get_address: Returns the `host:port` that this node advertises, or "".
         list_peers: Returns the members that gossip knows.
         calls: Calls them.
         detect_host: Returns this machine's IPv4 address, for a node that advertises none.
     """
 
-    node: str
     get_address: Callable[[], str]
     list_peers: Callable[[], Sequence[Peer]]
     calls: PeerCalls
@@ -103,8 +101,8 @@ class GangRoutes:
         infos = [s.info for s in states if s.info.runs_containers and s.info.capabilities.overlays]
         active = {state.info.id for state in states if state.status == "active" and not state.info.adopted_origin_id}
         peers = [peer for peer in self._machines.list_peers() if peer.verified and peer.status != "revoked"]
-        by_key = {key: peer for peer in peers for key in (peer.info.name, peer.info.id)}
-        targets = [self._describe(info, by_key.get(info.node_id or info.home)) for info in infos if info.id in active]
+        by_id = {peer.info.id: peer for peer in peers}
+        targets = [self._describe(info, by_id.get(info.node_id)) for info in infos if info.id in active]
         if len(targets) < 2:
             return {}
         self._results = {each: self._results[each] for each in targets if each in self._results}
@@ -127,7 +125,7 @@ class GangRoutes:
         own = self._machines.get_address()
         if not info.machine:
             return _Target(info.id, "engine", info.node_id, info.host, own)
-        if not info.node_id and info.home == self._machines.node:
+        if not info.node_id:
             return _Target(info.id, "own", "", "", own)
         return _Target(info.id, "node", peer.info.id if peer else "", peer.info.address if peer else "", own)
 

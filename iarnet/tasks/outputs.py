@@ -114,9 +114,8 @@ class OutputCollector:
             Conflict: It has not finished, or has never had outputs.
         """
         task = await self.store.tasks.update(task_id, partial(output_lifecycle.set_collecting, is_collecting=True))
-        attempt = _select_attempt(task)
-        homes = {state.info.id: state.info.home for state in await self.store.providers.list_states()}
-        return homes.get(attempt.provider_id) or self.policy.node
+        _select_attempt(task)  # raises if there is none
+        return self.policy.node
 
     async def collect_again(self, task_id: str) -> TaskOutputs:
         """Collect the outputs of a finished task if that is requested, and then release its instance. Idempotent.

@@ -19,7 +19,7 @@ from iarnet.models.volume_helper import HELPER_COMPONENT
 from iarnet.models.workflow_io import ChangeRequest
 from tests.support.providers.provider_harness import eventually
 from tests.workflows.move_harness import APP, DirectoryProvider, MoveHarness, run_move_harness
-from tests.workflows.release_harness import NAMES, NODE, instance_name, no_hook, wait_for_error
+from tests.workflows.release_harness import NAMES, instance_name, no_hook, wait_for_error
 
 slow = pytest.mark.slow
 
@@ -246,8 +246,8 @@ async def test_recovery_after_termination_uses_one_copy(
     handle = await harness.start_move("db")
     await asyncio.wait_for(terminated.wait(), 60)
     await heal(harness, client)
-    await harness.helpers.remove_abandoned(NODE, is_open)
-    await harness.mover.end_abandoned(NODE, is_open)
+    await harness.helpers.remove_abandoned(is_open)
+    await harness.mover.end_abandoned(is_open)
     move = await harness.get_move()
     assert (move.status, harness.locate("db"), harness.locate(HELPER_COMPONENT)) == ("failed", [home], [])
     assert (read_rows(harness.near), read_rows(harness.far)) == ("first", "first" if home == "far" else None)

@@ -49,7 +49,7 @@ def create_builder_pool(
             (engine.info, engine.connection) for engine in sorted(engines, key=lambda engine: engine.info.id)
         ]
         for info in (state.info for state in states):
-            if info.is_peer_builder and info.home == settings.node_name:
+            if info.is_peer_builder:
                 addresses.append((info, create_peer_builder(settings, sources, secrets, clock, calls, info)))
         found = [BuildEngine(info.id, address, info.architecture, info.id in active) for info, address in addresses]
         # An owner could alter an image, so it must be trusted like one that builds.

@@ -73,7 +73,7 @@ async def open_node_adapters(
     node, local_id = settings.node_name, LOCAL_PROVIDER_ID
 
     dispatch_due = asyncio.Event()
-    machines = GangMachines(node, network.get_address, network.list_peers, network.calls, detect_host)
+    machines = GangMachines(network.get_address, network.list_peers, network.calls, detect_host)
     sharing = NodeSharing(
         settings,
         store,

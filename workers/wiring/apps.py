@@ -79,7 +79,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
         controllers={
             "recovered": [
                 AutoscalingController(store, starter.converge, clock).controller,
-                PreviewController(store, node.providers, starter, name, clock).controller,
+                PreviewController(store, node.providers, starter, clock).controller,
                 PushDispatcher(store, sources, starter, clock, [triggers.handle_event]).controller,
                 RepositoryPoller(store, sources, clock, [triggers.poll]).controller,
                 create_retention_controller(node.settings, pruner, store, client, clock),

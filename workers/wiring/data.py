@@ -129,7 +129,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
         },
         controllers={
             "recovered": [
-                create_volume_janitor(helpers, mover, node.client, name),
+                create_volume_janitor(helpers, mover, node.client),
                 create_backup_schedule_controller(store, node.client, is_nightly=settings.backups.nightly),
                 replication.controller,
                 janitor.controller,

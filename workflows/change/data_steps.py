@@ -52,7 +52,7 @@ class DataSteps:
         """Execute an activity on the application's controlling node."""
         if not self._queue:
             node = await workflow.execute_local_activity_method(
-                NodeSelectionActivities.select_node, self._app, **LOCAL_ACTIVITY_OPTIONS
+                NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
             )
             self._queue = node_task_queue(node)
         return await execute_on_node(self._queue, method, argument, summary=summary, options=options)

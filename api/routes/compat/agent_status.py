@@ -36,7 +36,7 @@ class CompatAgentStatus(CompatNodeResources):
 async def get_agent_status(context: ContextDep) -> CompatAgentStatus:
     """Return this node's load and its GPUs, as last measured."""
     info, known = (await list_nodes(context))[0].info, await context.store.providers.list_states()
-    states = [state for state in known if state.info.home == context.node and not state.info.node_id]
+    states = [state for state in known if not state.info.node_id]
     gpus = [d for state in states for d in mark_used(state.capacity.devices, state.granted) if d.kind == GPU]
     is_degraded = any(state.status == "unreachable" for state in states) or not all(gpu.is_healthy for gpu in gpus)
     return CompatAgentStatus(

@@ -26,7 +26,7 @@ log = structlog.get_logger()
 
 
 class QuotaReclaimer:
-    """Brings projects back within their quotas. Several nodes may run it on one store.
+    """Brings projects back within their quotas.
 
     Args:
         store: Holds the quotas and the work.

@@ -33,7 +33,7 @@ _TEARDOWNS = ("stop", "delete")
 
 
 class AutoscalingController:
-    """Evaluates all autoscalers. Several nodes may run it on one store.
+    """Evaluates all autoscalers.
 
     Args:
         store: Holds the autoscalers and the usage.

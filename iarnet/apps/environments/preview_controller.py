@@ -21,21 +21,19 @@ _DELETION_RETRY_INTERVAL = timedelta(minutes=1)
 
 
 class PreviewController:
-    """Starts the changes that previews need. Several nodes may run it on one store.
+    """Starts the changes that previews need.
 
     Args:
         store: Holds the previews.
         providers: The providers that this node has attached.
         changes: Starts their workflows.
-        node: This node's name.
         clock: The current time.
     """
 
-    def __init__(self, store: Store, providers: Providers, changes: Changes, node: str, clock: Clock) -> None:
+    def __init__(self, store: Store, providers: Providers, changes: Changes, clock: Clock) -> None:
         self._store = store
         self._providers = providers
         self._changes = changes
-        self._node = node
         self._clock = clock
 
     @property
@@ -114,5 +112,5 @@ class PreviewController:
         return all(
             state.status == "active" and bool(state.info.id in attached or state.info.node_id)
             for state in await self._store.providers.list_states()
-            if state.info.id in used and (state.status != "active" or state.info.home == self._node)
+            if state.info.id in used
         )

@@ -25,14 +25,13 @@ from iarnet.store.placement_context import PlacementContexts
 
 
 class ProviderSelector:
-    """Loads the inputs of placement, and tells a lack of capacity from a brief outage. `node` is this node's name."""
+    """Loads the inputs of placement, and tells a lack of capacity from a brief outage."""
 
     def __init__(
-        self, store: Store, providers: Providers, node: str, images: ImageCatalog | None, contexts: PlacementContexts
+        self, store: Store, providers: Providers, images: ImageCatalog | None, contexts: PlacementContexts
     ) -> None:
         self._store = store
         self._providers = providers
-        self._node = node
         self._images = images
         self._contexts = contexts
 
@@ -40,7 +39,7 @@ class ProviderSelector:
         """List the providers that this node can use, and inactive ones so that placement can report why."""
         local_ids = {provider.info.id for provider in self._providers.all()}
         # A peer's provider is attached on first use.
-        local_ids |= {id for id, s in snapshot.states.items() if s.info.node_id and s.info.home == self._node}
+        local_ids |= {id for id, s in snapshot.states.items() if s.info.node_id}
         return [s for s in snapshot.states.values() if s.info.id in local_ids or s.status != "active"]
 
     async def place(

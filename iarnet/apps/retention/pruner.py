@@ -81,7 +81,7 @@ class Pruner:
                 await self._prune_saved_files(state)
             histories = [await self._retain_app(state, app) for app in await self._store.apps.list()]
             for provider in await self._store.providers.list_states():
-                if provider.info.home == self._node and provider.info.runs_containers and not provider.is_advertised:
+                if provider.info.runs_containers and not provider.is_advertised:
                     with state.report_problems(provider.info.id):
                         await self._prune_provider(state, provider, histories)
             self.image_duration_s = loop_time() - started_at
@@ -105,10 +105,8 @@ class Pruner:
         return PruneReport(node=self._node, items=tuple(state.items), problems=tuple(state.problems))
 
     async def _prune_saved_files(self, state: _Pass, *, only_deleted: bool = False) -> None:
-        foreign = {s.info.id for s in await self._store.providers.list_states() if s.info.home != self._node}
         for saved in await self._store.saved_files.list():
-            is_due = saved.expires_at <= (saved.saved_at if only_deleted else self._clock())
-            if is_due and not (saved.storage == "container" and saved.provider_id in foreign):
+            if saved.expires_at <= (saved.saved_at if only_deleted else self._clock()):
                 with state.report_problems(saved.id):
                     if not state.dry_run:
                         await delete_saved_files(self._store, self._providers, saved)

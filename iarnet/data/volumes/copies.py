@@ -122,7 +122,7 @@ class VolumeCopies:
         for copy in copies:
             if (state := states.get(copy.provider_id)) is None:  # if the provider returns, the janitor deletes it
                 await self.store.volumes.delete_copy(copy.key)
-            elif state.info.home == self.policy.node and state.status == "active":
+            elif state.status == "active":
                 await self._review(copy, state)
         return IDLE_S
 

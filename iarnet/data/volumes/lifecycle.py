@@ -152,19 +152,19 @@ class VolumeHelpers:
                 await provider.remove_managed_object(each, epoch)
         await self._store.volumes.delete(app, provider_id, keys)
 
-    async def remove_abandoned(self, node: str, is_open: IsRunOpen) -> bool:
-        """Remove the helpers of ended runs from the reachable providers of `node`. Return False if no run has one."""
+    async def remove_abandoned(self, is_open: IsRunOpen) -> bool:
+        """Remove the helpers of ended runs from the reachable providers. Return False if no run has one."""
         if helpers := await self._store.volume_helpers.list_helpers():
-            own = await self.list_own_providers(node)
+            active = await self.list_active_providers()
             for helper in helpers:
-                if helper.provider_id in own and not await is_open(helper.workflow_id, helper.run_id):
+                if helper.provider_id in active and not await is_open(helper.workflow_id, helper.run_id):
                     await self.try_remove(helper)
         return bool(helpers)
 
-    async def list_own_providers(self, node: str) -> set[str]:
-        """Return the IDs of the reachable providers whose home is `node`."""
+    async def list_active_providers(self) -> set[str]:
+        """Return the IDs of the reachable providers."""
         states = await self._store.providers.list_states()
-        return {state.info.id for state in states if state.status == "active" and state.info.home in (node, "")}
+        return {state.info.id for state in states if state.status == "active"}
 
     def _explain_missing_image(self, provider_id: str, error: ImageUnavailable) -> ImageUnavailable:
         return ImageUnavailable(

@@ -221,8 +221,8 @@ class VolumeMover:
 
         await self._store.moves.update(finish.move_id, change)
 
-    async def end_abandoned(self, node: str, is_open: IsRunOpen) -> bool:
-        """End the moves whose workflow is gone, and delete their unused copies on the providers of `node`.
+    async def end_abandoned(self, is_open: IsRunOpen) -> bool:
+        """End the moves whose workflow is gone, and delete their unused copies on the reachable providers.
 
         Returns:
             Whether any move was running or had such a copy.
@@ -240,7 +240,7 @@ class VolumeMover:
             ):
                 continue
             await self.finish(FinishMoveInput(move_id=move.id, outcome="failed", failure=_INTERRUPTED))
-            if move.spare_copy in await self._helpers.list_own_providers(node):
+            if move.spare_copy in await self._helpers.list_active_providers():
                 try:
                     # Read again: the workflow may have switched before it ended.
                     await self._delete_unused_copy(await self._store.moves.get(move.id))

@@ -288,8 +288,8 @@ class OwnVolumeKeeper:
         for helper in await self.store.volume_helpers.list_helpers():
             if helper.purpose.startswith(_PURPOSE):
                 self._may_have_helpers = True
-                is_own = helper.provider_id in await self.helpers.list_own_providers(self.policy.node)
-                if is_own and helper.name not in self._open_helpers:
+                is_reachable = helper.provider_id in await self.helpers.list_active_providers()
+                if is_reachable and helper.name not in self._open_helpers:
                     await self.helpers.try_remove(helper)
 
 

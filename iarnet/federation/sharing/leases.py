@@ -316,7 +316,7 @@ class LeaseService:
 
     async def recover(self) -> None:
         """Have each lease checked, because the previous process may have died in the middle of an operation."""
-        for lease in await self.list_own():
+        for lease in await self.list_leases():
             if not lease.is_cleaned_up:
                 await self._notify(lease)
 
@@ -339,7 +339,7 @@ class LeaseService:
 
     async def list_statuses(self) -> list[PeerLeaseStatus]:
         """Describe the leases on this node's providers."""
-        return list(await asyncio.gather(*map(self._describe, await self.list_own())))
+        return list(await asyncio.gather(*map(self._describe, await self.list_leases())))
 
     async def evict(self, lease_id: str, actor: str) -> PeerLeaseStatus:
         """End a lease and refuse its application from now on. Wait up to 25 s for the cleanup. Raises `NotFound`."""
@@ -380,11 +380,9 @@ class LeaseService:
             if lease.state != "evicted":
                 await self._forget(lease)
 
-    async def list_own(self) -> list[PeerLease]:
-        """Return the leases, except those of other nodes that share the store."""
-        states = await self._store.providers.list_states()
-        foreign = {state.info.id for state in states if state.info.home != self.policy.node}
-        return [lease for lease in await self._store.peer_leases.list() if lease.scope.provider_id not in foreign]
+    async def list_leases(self) -> list[PeerLease]:
+        """Return all leases."""
+        return await self._store.peer_leases.list()
 
     async def add_event(self, lease: PeerLease, kind: str, what: str, actor: str = SYSTEM_ACTOR) -> None:
         """Add the node's event `lease.{kind}`. `what` completes a sentence about the application."""
@@ -551,7 +549,7 @@ class LeaseService:
         )
 
     async def _require(self, lease_id: str) -> PeerLease:
-        if lease := next((each for each in await self.list_own() if each.id == lease_id), None):
+        if lease := next((each for each in await self.list_leases() if each.id == lease_id), None):
             return lease
         raise NotFound(
             f"Lease {lease_id!r} not found.", where=lease_id, hint="List leases with `iarnet network leases ls`."

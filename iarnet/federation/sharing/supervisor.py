@@ -110,7 +110,7 @@ class LeaseSupervisor:
 
     async def _list_passes(self) -> dict[str, KeyedPass] | float:
         # The health watch of an application that this node has adopted is always there.
-        others = (each for each in await self._leases.list_own() if each.controller_id != self._get_node_id())
+        others = (each for each in await self._leases.list_leases() if each.controller_id != self._get_node_id())
         leases = [each for each in others if each.state == "active"]
         self._states = {each.id: self._states[each.id] for each in leases if each.id in self._states}
         for id in self._leases.restart_problems.keys() - self._states.keys():

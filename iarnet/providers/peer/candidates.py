@@ -41,15 +41,13 @@ def describe_peer_providers(
     """
     members = [peer for peer in peers if peer.verified and peer.status in LIVE_STATUSES]
     name_counts = Counter(peer.info.name for peer in members)
-    ids = {(info.node_id, info.remote_id): info.id for info in known if info.node_id and info.home == home}
+    ids = {(info.node_id, info.remote_id): info.id for info in known if info.node_id}
     taken = {*reserved_ids, *(info.id for info in known)}
-    # A node that shares this node's store has written its providers there itself.
-    shared = {(info.home, info.id) for info in known if info.home != home}
     inherited = {info.id for info in known if info.is_revoked}
     states: list[ProviderState] = []
     for peer in members:
         for provider in {each.id: each for each in peer.info.providers}.values():
-            if not _PROVIDER_ID.fullmatch(provider.id) or (peer.info.name, provider.id) in shared:
+            if not _PROVIDER_ID.fullmatch(provider.id):
                 continue
             id = ids.get((peer.info.id, provider.id))
             if not id and derive_plain_id(peer.info.name, provider.id) in inherited:

@@ -61,11 +61,8 @@ def describe_mount_problem(mount: TaskVolume, status: VolumeStatus | None, provi
             f"writes to {name}, whose claim is in another namespace than the tasks (mount it with :ro, or move it to "
             "a Docker provider or to a cluster with a shared namespace)"
         )
-    if provider.id != status.provider_id and provider.id not in status.copies:
-        if not status.is_reachable:
-            return f"reads {name}, of which the provider has no copy, and {status.provider_id} is unreachable"
-        if provider.home != status.home:
-            return f"reads {name}, which only node {status.home} can copy"
+    if not (status.is_reachable or provider.id == status.provider_id or provider.id in status.copies):
+        return f"reads {name}, of which the provider has no copy, and {status.provider_id} is unreachable"
     return ""
 
 

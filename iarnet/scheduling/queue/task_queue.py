@@ -32,7 +32,6 @@ from iarnet.scheduling.queue.preemption import PreemptionPlanner
 from iarnet.scheduling.queue.volume_placement import (
     find_home_obstacle,
     list_preferred_exclusions,
-    list_volume_refusals,
 )
 
 _EXPLAINED_PROVIDERS = 3
@@ -351,7 +350,7 @@ class _QueuePlanner:
         """Return the reasons of the providers that refuse a task beside the `placed` members of its gang."""
         counts = placed or {}
         covering = (r for r in self._snapshot.refusals if r.covers(task.spec, counts.get(r.provider_id, 0) + 1))
-        refusals = {each.provider_id: each.reason for each in covering} | list_volume_refusals(task, self._usable)
+        refusals = {each.provider_id: each.reason for each in covering}
         return refusals | ({} if task.job else self._adopted)
 
     def _add_siblings(self, provider_ids: Iterable[str]) -> frozenset[str]:

@@ -22,18 +22,6 @@ def list_preferred_exclusions(task: Task, providers: Collection[ProviderState]) 
     yield frozenset()
 
 
-def list_volume_refusals(task: Task, providers: Collection[ProviderState]) -> dict[str, str]:
-    """Return the providers to which a task's only copy cannot be brought, each with the reason.
-
-    Of several nodes on one store, only one is connected to a provider.
-    """
-    holder = next((s for s in providers if s.info.id == get_volume_provider(task)), None) if _is_sole(task) else None
-    if holder is None or holder.status == "unreachable":
-        return {}
-    reason = f"Its node is not connected to {holder.info.id}, which has the files."
-    return {s.info.id: reason for s in providers if holder.info.home and s.info.home not in ("", holder.info.home)}
-
-
 def find_home_obstacle(task: Task, providers: Collection[ProviderState]) -> str:
     """Return why a queued claim must wait for the provider of its home directory, or ""."""
     if not (task.claim and _is_sole(task)):

@@ -58,8 +58,6 @@ class AppLayout:
         for each in (provider, *hosts):
             if not each.capabilities.tunnels or each.capabilities.networking == "direct":
                 return f"{rule.app} runs elsewhere, and {each.id} cannot exchange traffic with other providers"
-            if each.home != provider.home:
-                return f"{rule.app} runs on {each.id}, which belongs to another node"
         if not any(rule.covers(service.component, service.port) for service in self.services):
             return f"port {rule.port} of {rule.component} is not served by the gateway"
         return ""

@@ -87,7 +87,7 @@ async def test_the_controller_waits_for_the_lock_and_for_the_provider_of_the_dat
             started.append((request.app, request.cause, request.keep_data))
 
     changes = RecordingStarter(previewed.temporal, store, previewed.providers, previewed.clock)
-    controller = PreviewController(store, previewed.providers, changes, previewed.node, previewed.clock)
+    controller = PreviewController(store, previewed.providers, changes, previewed.clock)
     await controller.reconcile()
     is_locked = False
     await controller.reconcile()

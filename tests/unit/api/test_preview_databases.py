@@ -58,7 +58,7 @@ async def list_deletions(context: ApiContext) -> list[str]:
             return ""
 
     changes = RecordingStarter(context.temporal, context.store, context.providers, context.clock)
-    await PreviewController(context.store, context.providers, changes, context.node, context.clock).reconcile()
+    await PreviewController(context.store, context.providers, changes, context.clock).reconcile()
     return started
 
 

@@ -60,7 +60,7 @@ def load(tmp_path):
         ("base_domain: '*.example.org'", 1, "must be a domain name", ""),
         ("base_domain: lab.internal", 1, "requires tls.enabled", ""),
         (
-            "base_domain: lab.internal\ntls: {enabled: true}\ndocker: {host_network: false}\ngateway: {remote: false}",
+            "base_domain: a.test\ntls: {enabled: true}\ndocker: {host_network: false}\ngateway: {remote: false}",
             1,
             "requires gateway.remote",
             "",

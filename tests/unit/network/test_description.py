@@ -42,7 +42,7 @@ async def save_provider(store, used_gib=0.0, **info):
 async def test_describes_the_machine_and_only_its_own_providers(store, tmp_path):
     settings = Settings(data_dir=tmp_path, node_name="here", agent={"region": "west", "datacenter": "dc2"})
     await save_provider(store, name="n" * 300, labels={"long": "x" * 300} | {f"k{n}": "v" for n in range(40)})
-    await save_provider(store, id="foreign", home="there")
+    await save_provider(store, id="foreign", origin="discovered")
     await save_provider(store, id="rented", labels={"cloud-pool": "burst"})
 
     info = await describe_node(settings, store, node_id=NODE_ID, address="10.0.0.1:50051", is_admin=True)

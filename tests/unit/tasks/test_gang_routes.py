@@ -35,14 +35,14 @@ async def test_borrower_can_name_only_the_machines_of_members(address: str, is_k
         describe_peer("stranger", "192.0.2.6:50051", verified=False),
         describe_peer("hostile", "169.254.169.254:80", "127.0.0.53", "224.0.0.1"),
     ]
-    machines = GangMachines("here", lambda: "192.0.2.1:50051", lambda: peers, NodePeerCalls(), detect_host)
+    machines = GangMachines(lambda: "192.0.2.1:50051", lambda: peers, NodePeerCalls(), detect_host)
     own = [ProviderInfo(id="rack", name="rack", type="docker", host="192.0.2.4")]
     assert (await machines.find_unknown([IPv4Address(address)], own) is None) == is_known
 
 
 async def test_zones_of_remote_engines_and_of_a_peer_without_an_address() -> None:
     infos = {
-        "own": {"machine": "local", "home": "here"},
+        "own": {"machine": "local"},
         "rack": {"host": "10.0.0.2"},
         "server": {"host": "192.88.99.1"},  # global, and never connected to
         "socket": {"host": "localhost"},
@@ -52,7 +52,7 @@ async def test_zones_of_remote_engines_and_of_a_peer_without_an_address() -> Non
     states = [change_info(build_provider(id, 100), **changes) for id, changes in infos.items()]
     changed, peers = asyncio.Event(), [describe_peer("nat", "")]
     routes = GangRoutes(
-        GangMachines("here", lambda: "10.0.0.1:50051", lambda: peers, NodePeerCalls(), detect_host), changed.set
+        GangMachines(lambda: "10.0.0.1:50051", lambda: peers, NodePeerCalls(), detect_host), changed.set
     )
     assert routes.list_routes(states) is None
     while (found := routes.list_routes(states)) is None:

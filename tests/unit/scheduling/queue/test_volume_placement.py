@@ -24,7 +24,7 @@ PROVIDERS = tuple(build_provider(id, 100) for id in ("a", "b", "c"))
 def build_snapshot(
     *specs: TaskSpec, providers: tuple[ProviderState, ...] = PROVIDERS, **status: Any
 ) -> QueueSnapshot:
-    volumes = {"corpus": VolumeStatus(**{"provider_id": "b", "home": providers[0].info.home} | status)}
+    volumes = {"corpus": VolumeStatus(**{"provider_id": "b"} | status)}
     return QueueSnapshot(
         queued=tuple(build_tasks(*specs)),
         providers=providers,
