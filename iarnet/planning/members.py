@@ -12,11 +12,12 @@ from iarnet.models.component import (
     QuorumMember,
     Volume,
 )
+from iarnet.models.image_pin import name_image_by_digest
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.members import BUILD_CONTEXT, CLUSTER_PASSWORD_SECRET, MemberLayout
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.quantity import parse_size
-from iarnet.models.resource_type import format_setting
+from iarnet.models.resource_type import PLACEHOLDER, ReplicationTemplate, format_setting
 from iarnet.models.resources import Resources
 from iarnet.models.volume import build_declared_volume_key, build_volume_key
 from iarnet.secrets.base import app_secret_prefix
@@ -132,7 +133,7 @@ def _build_member(app: str, server: Component, layout: MemberLayout, name: str) 
             "name": name,
             "image": None,
             "image_pin": None,
-            "build": BuildSpec(context=BUILD_CONTEXT, dockerfile=f"{BUILD_CONTEXT}/Dockerfile"),
+            "build": _describe_build(server, template),
             "command": template.command,
             "start_command": None,
             "env": (*server.env, *env),
@@ -141,4 +142,17 @@ def _build_member(app: str, server: Component, layout: MemberLayout, name: str) 
             "aliases": (),
             "quorum": QuorumMember(group=server.name, **commands),
         }
+    )
+
+
+def _describe_build(server: Component, template: ReplicationTemplate) -> BuildSpec:
+    """Build on the server's pinned image, because another C library may sort its indexes differently.
+
+    A build cannot name an image by its ID. For an image without a digest, the ID only renames the result.
+    """
+    image, pin = server.image or "", server.image_pin
+    base = name_image_by_digest(image, pin.digest) if pin and pin.digest else image
+    dockerfile = PLACEHOLDER.sub(lambda _: base, template.dockerfile)
+    return BuildSpec(
+        context=BUILD_CONTEXT, dockerfile_inline=dockerfile, nonce=pin.id if pin and not pin.digest else ""
     )

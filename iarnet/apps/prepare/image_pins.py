@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
-from iarnet.errors import IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
+from iarnet.errors import Conflict, IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.image import is_image_name, is_locally_built
@@ -50,6 +50,17 @@ class ImagePinner:
                         "deploy with --pull to update it"
                     )
         return notes
+
+    async def require_base_image(self, app: str, component: Component) -> None:
+        """Raise `Conflict` if a build cannot name a component's pinned image: it has no digest, and its tag moved."""
+        image, pin = component.image or "", component.image_pin
+        if pin and not pin.digest and (found := await self._find(image)) and not found.is_same_image(pin):
+            raise Conflict(
+                f"{app} runs on image {pin.short}, but its members would be built on {image}, which now names "
+                f"{found.short}.",
+                where=f"{component.name}.image",
+                hint=f"Run `docker tag {pin.short} {image}`, or update it with `iarnet deploy {app} --pull`.",
+            )
 
     async def _pin(
         self, component: Component, previous: Revision | None, request: ChangeRequest | None, project: str

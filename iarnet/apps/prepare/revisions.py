@@ -589,6 +589,8 @@ class RevisionResolver:
             (server,), layout = revision.components, find_member_layout(source.git)
             components = await self._members.resolve(app, server, layout, previous)
             images = await self._image_names(app, source, components)
+            if layout and prepare and previous and images[layout.names[0]] not in previous.images.values():
+                await self._pinner.require_base_image(app.name, server)
             revision = revision.model_copy(update={"components": components, "images": images})
         return await self._availability.resolve(app, revision, overridden, previous, is_restore=is_restore)
 

@@ -23,6 +23,7 @@ from iarnet.models.resource_type import (
     PASSWORD_SECRET,
     PLACEHOLDER,
     RESOURCE_COMPONENT,
+    ReplicationTemplate,
     ResourceType,
     format_setting,
 )
@@ -110,37 +111,25 @@ def render_declaration(
     return yaml.safe_dump(document, allow_unicode=True, width=10_000)
 
 
-def render_source_files(
-    resource_type: ResourceType, name: str, settings: Mapping[str, object]
-) -> tuple[tuple[str, str], ...]:
-    """Return `GitSource.files` of the resource `name`: the layout and the build context of its members, if any."""
+def render_source_files(resource_type: ResourceType, settings: Mapping[str, object]) -> tuple[tuple[str, str], ...]:
+    """Return `GitSource.files` of a resource: the layout and the build context of its members, if any."""
     settings = resolve_settings(resource_type, {}, settings)
     template, port = resource_type.replication, resource_type.binding.port
     if not (template and port and count_replicas(settings) > 1):
         return ()
     is_synchronous = bool(settings[SYNCHRONOUS_SETTING])
     layout = MemberLayout(count=count_replicas(settings), is_synchronous=is_synchronous, port=port, template=template)
-    context = render_member_files(resource_type, name, settings)
+    context = read_member_program(template) or {".dockerignore": ""}  # Git has no empty directories
     return ((LAYOUT_FILE, layout.model_dump_json()), *((f"{BUILD_CONTEXT}/{p}", text) for p, text in context.items()))
 
 
-def render_member_files(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> dict[str, str]:
-    """Return the build context of the members of the resource `name`, by path: `Dockerfile` and the program.
-
-    Raises:
-        InvalidInput: The settings are invalid, or the type has no `replication` section.
-    """
-    replication = resource_type.replication
-    if replication is None or resource_type.component is None:
-        hint = "Choose a type that supports replicas, such as postgres."
-        raise InvalidInput(f"The type {resource_type.name} cannot be replicated.", where="type", hint=hint)
-    image = _substitute(resource_type.component["image"], _format_values(resource_type, name, settings))
-    context = {"Dockerfile": _substitute(replication.dockerfile, {"image": image})}
-    if replication.program:
-        for file in (files("iarnet.data.resource_types") / "builtin" / replication.program).iterdir():
-            if file.name.endswith(".py"):
-                context[f"{replication.program}/{file.name}"] = file.read_text(encoding="utf-8")
-    return dict(sorted(context.items()))
+def read_member_program(template: ReplicationTemplate) -> dict[str, str]:
+    """Return the files of the members' program, by their path in the build context."""
+    if not template.program:
+        return {}
+    found = (files("iarnet.data.resource_types") / "builtin" / template.program).iterdir()
+    modules = sorted((file for file in found if file.name.endswith(".py")), key=lambda file: file.name)
+    return {f"{template.program}/{file.name}": file.read_text(encoding="utf-8") for file in modules}
 
 
 def render_single_server(resource_type: ResourceType, name: str, settings: Mapping[str, object]) -> SingleServer:

@@ -106,7 +106,7 @@ def build_deploy_request(
     overrides = overrides if is_first else {}
     if resource_type.engine:
         overrides[f"{RESOURCE_COMPONENT}.entrypoint"] = "none"
-    if files := render_source_files(resource_type, resource.name, resource.settings):
+    if files := render_source_files(resource_type, resource.settings):
         overrides[f"{RESOURCE_COMPONENT}.placement.provider"] = ""  # members need several
     git = GitSource(url=f"resource:{resource.name}", declaration=declaration, files=files)
     return ChangeRequest(app=resource.name, git=git, settings=overrides)

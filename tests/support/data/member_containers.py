@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 from iarnet.data.resource_types.catalog import load_builtin_types
-from iarnet.data.resource_types.templates import render_member_files
+from iarnet.data.resource_types.templates import read_member_program
 from iarnet.models.quantity import parse_size
 from iarnet.models.replication import ReplicationStatus
 from iarnet.providers.docker.container_spec import OWNER_LABEL
@@ -33,9 +33,8 @@ def run_docker(*arguments: str, stdin: bytes = b"", check: bool = True) -> subpr
 
 
 def build_member_image(base: str, tag: str) -> str:
-    """Build the generated Dockerfile on `base` in place of `postgres:15`, and return the tag."""
-    files = render_member_files(POSTGRES, "main", {})
-    files["Dockerfile"] = files["Dockerfile"].replace("FROM postgres:15\n", f"FROM {base}\n")
+    """Build the generated Dockerfile on `base`, and return the tag."""
+    files = read_member_program(REPLICATION) | {"Dockerfile": REPLICATION.dockerfile.replace("{{image}}", base)}
     context = io.BytesIO()
     with tarfile.open(fileobj=context, mode="w", format=tarfile.GNU_FORMAT) as archive:
         for path, text in files.items():
