@@ -110,7 +110,7 @@ def _require_enough_nodes(app: str, candidates: Sequence[Peer]) -> None:
 def _explain_component(app: str, component: Component, where: str) -> Iterator[Problem]:
     name = component.name
     is_pinned = component.placement is not None and len(component.placement.providers) == 1
-    if component.kind == "job" or component.quorum:
+    if component.kind == "job" or component.quorum or not component.replicas:
         return
     if _is_bound_to_machine(component) and not component.singleton:
         message = f"{name} keeps its data only on {where}."
