@@ -8,7 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.data.replicated_postgres import POSTGRES_HOST_IMAGES, start_postgres_hosts, tag_postgres_image
+from tests.support.data.replicated_postgres import (
+    POSTGRES_HOST_IMAGES,
+    POSTGRES_HOST_SETTINGS,
+    start_postgres_hosts,
+    tag_postgres_image,
+)
 from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import Cluster, ClusterNode, create_cluster, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
@@ -118,7 +123,7 @@ def grow(site: Site) -> None:
     site.run("resources", "bind", "-a", APP, NAME)
     site.write_and_check("single")
 
-    site.run("resources", "set", NAME, "--replicas=3", "--set=replace_after=5s")
+    assert "keeps its data only" not in site.run("resources", "set", NAME, "--replicas=3", "--set=replace_after=5s")
     assert sorted(site.locate().values()) == ["member-1", "member-2", "member-3"]
     assert site.locate()["n3"] == "member-1"
     until(lambda: "point of failure" not in site.run("status", NAME), "a standby could adopt it")
@@ -126,7 +131,8 @@ def grow(site: Site) -> None:
 
 def drain(site: Site) -> None:
     assert "no spare machine" in " ".join(site.controller.cli("providers", "drain", "n3", "--dry-run").out.split())
-    site.hosts["n4"] = n4 = site.cluster.add_node_with_engine(images={*POSTGRES_HOST_IMAGES, HELPER_IMAGE})
+    images = {*POSTGRES_HOST_IMAGES, HELPER_IMAGE}
+    site.hosts["n4"] = n4 = site.cluster.add_node_with_engine(None, images, **POSTGRES_HOST_SETTINGS)
     n4.name = "n4"
     start_nodes(n4)
     tag_postgres_image(n4)

@@ -10,6 +10,8 @@ from tests.support.providers.docker_engine import IMAGE, engine_url
 PATRONI_IMAGE = "iarnet-postgres-patroni:15"
 """`postgres:15` with Patroni and etcd, on which the members' Dockerfile installs nothing."""
 POSTGRES_HOST_IMAGES = (IMAGE, PATRONI_IMAGE)
+POSTGRES_HOST_SETTINGS = {"IARNET_SHARING__IMAGES": "postgres:15"}
+"""With these, a peer receives only the layers that the members' image adds, instead of 700 MB."""
 
 
 def require_patroni_image() -> None:
@@ -28,7 +30,7 @@ def tag_postgres_image(node: ClusterNode) -> None:
 def start_postgres_hosts(cluster: Cluster, *images: str) -> tuple[ClusterNode, ClusterNode, ClusterNode]:
     """Start the hosts of `start_three_hosts` with that `postgres:15`, and further images of the machine's engine."""
     require_patroni_image()
-    nodes = start_three_hosts(cluster, {*POSTGRES_HOST_IMAGES, *images})
+    nodes = start_three_hosts(cluster, {*POSTGRES_HOST_IMAGES, *images}, **POSTGRES_HOST_SETTINGS)
     for node in nodes:
         tag_postgres_image(node)
     return nodes
