@@ -110,6 +110,21 @@ class AdoptionService:
         """Raise the error with which the adoption of a record's application would be refused."""
         await self._prepare_import(self._require_admin(), record)
 
+    def follows_resource(self, record: ControlRecord) -> bool:
+        """Return whether an application belongs with a resource that this node has adopted.
+
+        A binding works only while one node controls both sides. That also holds for a client's other resources.
+        """
+        if not record.sealed_state or record.claim.is_deleted:
+            return False
+        credentials, entries = self._require_admin(), self._context.table.list_entries()
+        adopted = {each.claim.key for each in entries if each.is_adopted_here and not each.claim.is_deleted}
+        state = open_record(credentials, record)
+        clients = (each.record for each in entries if each.claim.app in state.bound_apps and each.record.sealed_state)
+        others = (_list_resource_keys(open_record(credentials, each)) for each in clients)
+        siblings = {key for keys in others if record.claim.key in keys for key in keys} - {record.claim.key}
+        return bool(adopted & (_list_resource_keys(state) | siblings))
+
     def list_unavailable_models(self, record: ControlRecord) -> list[str]:
         """Return the bound models of a record's application that this node could not call without its controller."""
         state = open_record(self._require_admin(), record)
@@ -146,9 +161,10 @@ class AdoptionService:
         return {*nodes, *(peer.info.id for peer in self._context.host.list_peers() if peer.info.name in nodes)}
 
     async def _describe_app(self, credentials: SealingCredentials, claim: ControlClaim) -> AdoptableApp:
-        refusal, notes = "", tuple[str, ...]()
+        refusal, notes, is_adoptable = "", tuple[str, ...](), not self._is_live(claim.controller_id)
         try:
             record = await self._fetch_record(credentials, claim.key)
+            is_adoptable = is_adoptable or self.follows_resource(record)
             notes = self._list_losses(claim, open_record(credentials, record))
             await self._prepare_import(credentials, record)
         except IarnetError as error:
@@ -159,7 +175,7 @@ class AdoptionService:
             origin_id=claim.origin_id,
             controller=claim.controller_name,
             revision=claim.revision,
-            is_adoptable=not self._is_live(claim.controller_id),
+            is_adoptable=is_adoptable,
             refusal=refusal,
             notes=notes,
         )
@@ -227,11 +243,15 @@ class AdoptionService:
         await self._require_free_name(request.app)
         record = await self._find_record(credentials, request)
         prepared, resources = await self._prepare_import(credentials, record, request.project)
-        previous, recorded, project = record.claim, prepared.state, prepared.project
+        project = prepared.project
         with suppress(AlreadyExists):
             await self._context.store.projects.create(project)
         for resource in resources:
             await self._context.host.run_adoption(resource, project)
+        if resources:  # the controller may have returned meanwhile, and changed the application
+            record = await self._find_record(credentials, request)
+            prepared, _ = await self._prepare_import(credentials, record, project)
+        previous, recorded = record.claim, prepared.state
         last = next(iter(await self._context.store.deployments.list(request.app, limit=1)), None)
         epoch = derive_adoption_epoch(max(previous.epoch, recorded.app.epoch, last.epoch if last else 0), member.id)
         known = [state.info for state in await self._context.store.providers.list_states()]
@@ -322,7 +342,7 @@ class AdoptionService:
                     await asyncio.sleep(_PROVIDER_POLL_INTERVAL_S)
 
     async def _find_record(self, credentials: SealingCredentials, request: AdoptRequest) -> ControlRecord:
-        """Return the application's newest record with its state, if its controller is lost."""
+        """Return the application's newest record with its state, if it may be taken from its controller."""
         app = request.app
         found = (record.claim for record in await self._collect_records(credentials, RecordQuery(app=app)))
         claims = [claim for claim in found if _is_selected(claim, request) and not claim.is_deleted]
@@ -332,7 +352,7 @@ class AdoptionService:
             raise Conflict(message, where=app, hint=f"Run `iarnet apps adopt {app} --origin NODE`.")
         query = RecordQuery(app=app, origin_id=claims[0].origin_id) if claims else None
         record = next(iter(await self._collect_records(credentials, query)), None) if query else None
-        if record and self._is_live(record.claim.controller_id):
+        if record and self._is_live(record.claim.controller_id) and not self.follows_resource(record):
             name = record.claim.controller_name
             raise Conflict(
                 f"Node {name} controls {app} and is running.",
@@ -478,6 +498,13 @@ class AdoptionService:
 def _build_missing_state_error(app: str) -> NotFound:
     hint = "See `iarnet apps adoptable`. The admin nodes and the members on which an application runs keep its state."
     return NotFound(f"No running member has the state of an application named {app}.", where=app, hint=hint)
+
+
+def _list_resource_keys(state: AppState) -> set[tuple[str, str]]:
+    """Return the keys of the records of the bound resources that IARNet runs."""
+    return {
+        (each.origin_id, each.resource.name) for each in state.bound_resources if each.resource.kind == "template"
+    }
 
 
 def _is_selected(claim: ControlClaim, request: AdoptRequest) -> bool:

@@ -177,6 +177,14 @@ class RecordExchange:
             if entry.claim.app == name:
                 await self.deliver(entry.claim.key)
 
+    async def list_yielded_resources(self, app: str) -> list[str]:
+        """Return the resources that an application's revision is bound to, and that another node has adopted."""
+        entries = self._context.table.list_entries()
+        yielded = {each.claim.app for each in entries if each.role == "yielded" and each.claim.is_adopted}
+        found = await self._find_app(app) if yielded else None
+        revision = await self._context.store.revisions.get(app, found.revision) if found else None
+        return sorted(yielded & {each.binding.resource for each in revision.bindings}) if revision else []
+
     async def add_replacements(self, key: tuple[str, str], added: Collection[Replacement]) -> ControlClaim | None:
         """Sign an application's record again with more replacements, and return its claim if this node controls it.
 
@@ -281,6 +289,8 @@ class RecordExchange:
         state = await self._read_state(member, app, entry)
         if state is None or await self._find_app(app.name) != app:
             return  # a change has started, and its end is published
+        if await self.list_yielded_resources(app.name):
+            return  # the state has lost their bindings, which their adopter takes from the earlier record
         is_local = all(each.node_id == member.id for each in state.providers) and not state.revision.witnesses
         if is_local and not (claim.epoch or audience.is_shared):
             if entry:

@@ -116,7 +116,7 @@ def _list_other_losses(state: AppState) -> Iterator[str]:
         yield f"The pool {pool} is not carried over. Create one with that name on the adopter."
     if state.bound_apps:
         clients = ", ".join(state.bound_apps)
-        yield f"A binding of {app} stays open, but cannot be changed until its application is adopted too: {clients}."
+        yield f"The applications that are bound to {app} are adopted with it: {clients}."
     for each in state.bound_resources:
         if each.resource.kind == "plugin":
             yield f"{each.resource.name} becomes an external resource, which its plugin no longer manages."

@@ -88,11 +88,14 @@ class StandbyService:
         The witnesses are asked each time: a node that has just started does not know yet that it was replaced.
 
         Raises:
-            Conflict: Too few witnesses answer, or another node has adopted the application.
+            Conflict: Too few witnesses answer, or another node has adopted the application or one of its resources.
         """
         claim = self._find_own_claim(app)
         if not (claim and claim.witness_ids):
             await self.confirm_control(app)
+        elif resources := await self._exchange.list_yielded_resources(app):
+            message = f"Another node has adopted {resources[0]}, and adopts {app} too, because it is bound to that."
+            raise Conflict(message, where=app, hint="See `iarnet apps adoptable` on that node.")
         elif not await self._has_majority(claim, sees_controller=None):
             raise _build_minority_error(app)
 
@@ -174,8 +177,12 @@ class StandbyService:
         self._alive = alive
         passes: dict[str, KeyedPass] = {f"use {id}": partial(self._use_member, id) for id in self._returned_at}
         lost: set[tuple[str, str]] = set()
-        for entry in self._context.table.list_entries() if members else ():
+        entries = self._context.table.list_entries() if members else ()
+        clients = {name for e in entries if e.is_adopted_here and not e.pending_import for name in e.bound_apps}
+        for entry in entries:
             claim, name = entry.claim, "/".join(entry.claim.key)
+            if claim.app in clients and claim.controller_id != members[0].info.id and not claim.is_deleted:
+                passes[f"follow {name} {claim.epoch}"] = partial(self._follow_resource, claim.key)
             if claim.is_deleted or not claim.witness_ids:
                 continue
             standbys = _list_standbys(claim, members)
@@ -186,7 +193,7 @@ class StandbyService:
                 lost.add(claim.key)
                 passes[f"adopt {name} {claim.epoch}"] = partial(self._take_over, claim)
         self._lost_at = {key: self._lost_at.get(key, loop_time()) for key in lost}
-        self._failures = {key: text for key, text in self._failures.items() if key in lost}
+        self._failures = {key: text for key, text in self._failures.items() if key in lost or key[1] in clients}
         return passes
 
     async def _use_member(self, node_id: str) -> float | None:
@@ -231,12 +238,25 @@ class StandbyService:
             return min(remaining_s, _RETRY_S)
         if not await self._has_majority(claim, sees_controller=False):
             return _RETRY_S
+        return await self._adopt(claim, f"Node {claim.controller_name} is lost")
+
+    async def _follow_resource(self, key: tuple[str, str]) -> float:
+        """Adopt an application that is bound to a resource which this node has adopted."""
+        entry = self._context.table.find(key)
+        if not (entry and self._adoption.follows_resource(entry.record)):
+            return _REVIEW_INTERVAL_S
+        return await self._adopt(entry.claim, f"A resource of {entry.claim.app} was adopted")
+
+    async def _adopt(self, claim: ControlClaim, occasion: str) -> float:
+        """Run an adoption or report its failure, and return the seconds until the next attempt."""
         try:
             if (entry := self._context.table.find(claim.key)) and (refusal := await self._find_refusal(entry)):
                 raise Conflict(refusal)
             await self._context.host.run_adoption(claim)
         except IarnetError as error:
-            await self._report_failure(claim, f"{error.message} {error.hint}".strip())
+            if (entry := self._context.table.find(claim.key)) and entry.claim != claim:
+                return _RETRY_S
+            await self._report_failure(claim, occasion, f"{error.message} {error.hint}".strip())
             return _REVIEW_INTERVAL_S
         return _RETRY_S
 
@@ -306,10 +326,10 @@ class StandbyService:
             for call in calls:
                 call.cancel()
 
-    async def _report_failure(self, claim: ControlClaim, reason: str) -> None:
+    async def _report_failure(self, claim: ControlClaim, occasion: str, reason: str) -> None:
         if self._failures.get(claim.key) != reason:
             self._failures[claim.key] = reason
-            message = f"Node {claim.controller_name} is lost, but this standby cannot adopt {claim.app}. {reason}"
+            message = f"{occasion}, but this node cannot adopt {claim.app}. {reason}"
             event = AppEvent(time=self._context.clock(), app="", kind="adoption.failed", message=message)
             await self._context.store.events.add(event)
 

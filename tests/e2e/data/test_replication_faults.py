@@ -66,11 +66,12 @@ def test_no_acknowledged_row_is_lost_and_one_member_writes_at_a_time(
     )
     with create_cluster(tmp_path / "nodes") as cluster, open_shop(cluster, tmp_path) as shop:
         query(shop, "CREATE TABLE writes (id text)")
-        with shop.keep_ordering(every_s=1), keep_writing(shop.nodes) as writes:
+        with shop.keep_ordering(every_s=0.5), keep_writing(shop.nodes) as writes:
             trial = Trial(shop, writes)
             for number, fault in enumerate(islice(cycle(faults), FAULTS), 1):
                 primary = shop.wait_until_replicated()
                 trial.wait_for_writes(shop.nodes)
+                shop.wait_for_orders(*shop.nodes)
                 print(
                     f"{time.strftime('%T')} {number}: {fault.__name__}; the primary is on {primary.name}", flush=True
                 )

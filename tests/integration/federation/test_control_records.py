@@ -648,6 +648,34 @@ async def test_resource_stays_served_for_its_client_until_that_is_adopted(networ
     assert not await serves_without_instances(adopter.store, "main", "client")
 
 
+async def test_client_follows_its_resource_although_its_controller_has_returned(network: Network) -> None:
+    origin, adopter = await network.add("origin", admin=True), network.admin
+    await store_configured_shop(origin)
+    await store_app(origin, "blog", GIT.model_copy(update={"credential": None}))
+    unbound = await origin.store.revisions.get("shop", 1)
+    assert unbound
+    bound = apply_bindings(unbound, await origin.store.resource_bindings.list_bindings(resource="main"))
+    await origin.store.revisions.save(bound.model_copy(update={"number": 2}))
+    await origin.store.apps.set_revision("shop", 2, 0, bound.commit)
+    async with publishing(origin):
+        await wait_until(lambda: all(find_state(adopter, name) for name in ("main", "shop", "blog")))
+    await origin.member.stop()
+    await wait_until(lambda: not adopter.standby.is_running(origin.member.id))
+    await adopter.adopt(app="main")
+
+    await origin.member.start()
+    async with publishing(adopter):
+        await wait_until(lambda: any(each.role == "yielded" for each in origin.table.list_entries()))
+        await wait_until(lambda: not origin.table.yielding)
+        await origin.exchange.publish("shop")  # its store no longer has the binding
+        async with ControllerRunner(adopter.store).run(adopter.standby.controller):
+            await wait_until(lambda: sum(each.role == "yielded" for each in origin.table.list_entries()) == 2)
+
+    assert [each.app for each in await adopter.store.resource_bindings.list_bindings(resource="main")] == ["shop"]
+    with pytest.raises(Conflict, match="controls blog and is running"):
+        await adopter.adopt(app="blog")
+
+
 async def test_default_domain_and_its_certificate_follow_the_control_there_and_back(network: Network) -> None:
     origin, adopter = await network.add("origin", admin=True), network.admin
     await store_configured_shop(origin)

@@ -1,6 +1,7 @@
 """A highly available shop on three hosts, which keeps its orders in a replicated PostgreSQL database."""
 
 import json
+import re
 import ssl
 import subprocess
 import threading
@@ -32,6 +33,7 @@ _MANIFEST = {
     "bindings": [{"resource": DATABASE}],
     "domains": [{"host": DOMAIN, "component": "web"}],
 }
+_NOISE = re.compile("STATEMENT:|read-only transaction|waiting for WAL")
 _PROGRAMS = {
     "cgi-bin/order": 'exec /www/respond timeout 10 /www/sql -c "INSERT INTO orders VALUES ($((QUERY_STRING)))"',
     "cgi-bin/orders": 'exec /www/respond timeout 10 /www/sql -c "SELECT number FROM orders"',
@@ -132,11 +134,13 @@ class Shop:
         return max(b - a for a, b in pairwise([since, *sorted(at for at in [*self.orders.values()] if at > since)]))
 
     def wait_until_replicated(self) -> ClusterNode:
-        """Wait until all members say that all are current, and return the host of the primary."""
+        """Wait until all members say that all are current and one is synchronous. Return the primary's host."""
 
         def find_primary() -> ClusterNode | None:
             statuses = [_read_status(node) for node in self.nodes]
             if not all(each and each.accepts_writes and all(m.is_current for m in each.members) for each in statuses):
+                return None
+            if not all(each and any(m.is_synchronous for m in each.members) for each in statuses):
                 return None
             primary = statuses[0] and statuses[0].primary
             return next((node for node in self.nodes if primary and primary.name in find_member(node)), None)
@@ -144,19 +148,21 @@ class Shop:
         return until(find_primary, "all members are current", 240)
 
     def describe(self) -> str:
-        """Return the last failed orders, and the ends of the logs of the nodes and the members."""
-        texts = []
-        for number, reason in sorted(self.failures.items())[-400:]:
+        """Return the last order with each failure, the members' status, and the ends of all logs."""
+        texts, latest = [], {(self.get_host(n).name, reason): n for n, reason in sorted(self.failures.items())}
+        for (_, reason), number in sorted(latest.items(), key=lambda each: each[1]):
             if "ConnectTimeout" not in reason:
                 at = time.strftime("%T", time.gmtime(time.time() - time.monotonic() + self.started[number]))
                 texts.append(f"{at} at {self.get_host(number).name}: {reason[:200]!r}")
         for node in self.nodes:
             texts.append(f"--- {node.name}\n{node.tail(25)}")
             with suppress(ClusterError):
+                texts.append(str(_read_status(node)))
                 for name in node.list_containers(DATABASE, stopped=True):
-                    argv = ["docker", "--host", node.engine.url, "logs", "--tail=40", _find_container(node, name)]
+                    argv = ["docker", "--host", node.engine.url, "logs", "--tail=5000", _find_container(node, name)]
                     done = subprocess.run(argv, capture_output=True, text=True, timeout=60, check=False)
-                    texts.append(f"--- {name}\n{done.stdout}{done.stderr}")
+                    lines = [each for each in (done.stdout + done.stderr).splitlines() if not _NOISE.search(each)]
+                    texts.append("\n".join([f"--- {name}", *lines[-50:]]))
         return "\n".join(texts)
 
 
