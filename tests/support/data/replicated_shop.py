@@ -33,7 +33,7 @@ _MANIFEST = {
     "bindings": [{"resource": DATABASE}],
     "domains": [{"host": DOMAIN, "component": "web"}],
 }
-_NOISE = re.compile("STATEMENT:|read-only transaction|waiting for WAL")
+_NOISE = re.compile("STATEMENT:|too many clients|read-only transaction|waiting for WAL")
 _PROGRAMS = {
     "cgi-bin/order": 'exec /www/respond timeout 10 /www/sql -c "INSERT INTO orders VALUES ($((QUERY_STRING)))"',
     "cgi-bin/orders": 'exec /www/respond timeout 10 /www/sql -c "SELECT number FROM orders"',

@@ -1,8 +1,11 @@
 """The periodic work of a running member that Patroni leaves to an operator."""
 
 import logging
+import os
+import signal
 import time
 from collections.abc import Hashable
+from contextlib import suppress
 
 from . import etcd, postgres
 from .membership import has_no_eligible_member, list_abandoned_members
@@ -55,6 +58,7 @@ class Maintenance:
         self._settings = settings
         self._durations = Durations()
         self._restarted_at = float("-inf")
+        self._waiting: set[tuple[int, bytes]] = set()
 
     def run(self, survey: Survey) -> None:
         """Do what a survey calls for. It has at least this member's report, with a quorum."""
@@ -63,8 +67,25 @@ class Maintenance:
             etcd.clear_eligible_nodes()
         self._clone_if_stuck(survey)
         self._apply_limits(survey)
-        if survey.leader == self._settings.name and survey.primary:
-            self._maintain_cluster(survey)
+        if survey.leader == self._settings.name:
+            self._free_connections(survey)
+            if survey.primary:
+                self._maintain_cluster(survey)
+
+    def _free_connections(self, survey: Survey) -> None:
+        """End the commits that have waited since the last survey, once they hold half of the connections.
+
+        A waiting session does not notice that its client has given up. Retries would soon take every connection, and
+        a standby needs one to rewind. The clients get an error, so these commits are not acknowledged.
+        """
+        assert survey.state
+        before, self._waiting = self._waiting, postgres.list_waiting_commits()
+        limit = survey.state["limits"].get("max_connections", 100)
+        if len(self._waiting) >= limit / 2 and (stuck := before & self._waiting):
+            logger.warning("ending %d sessions that wait for a synchronous replica", len(stuck))
+            for pid, _ in stuck:
+                with suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGTERM)
 
     def _maintain_cluster(self, survey: Survey) -> None:
         assert survey.state

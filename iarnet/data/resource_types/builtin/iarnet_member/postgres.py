@@ -25,6 +25,7 @@ _ACCESS_RULES = "".join(
     for kind, rule in (("local", "trust"), ("host", "all scram-sha-256"))
     for database in ("all", "replication")
 )
+_WAITING_TITLE = re.compile(rb"postgres: .* waiting for [0-9A-F]+/[0-9A-F]+")
 _CREATE_ROLE = rf"""
 SET synchronous_commit = local;
 SET default_transaction_read_only = off;
@@ -110,6 +111,16 @@ def reset_slot(name: str) -> None:
         "SELECT pg_drop_replication_slot(:'slot'); SELECT pg_create_physical_replication_slot(:'slot');",
         f"--set=slot={name}",
     )
+
+
+def list_waiting_commits() -> set[tuple[int, bytes]]:
+    """Return the process ID and the title of each session that waits for a synchronous standby, without connecting."""
+    found = set()
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):
+            if _WAITING_TITLE.match(title := path.read_bytes()):
+                found.add((int(path.parent.name), title))
+    return found
 
 
 def is_writable(volume: Volume) -> bool:
