@@ -5,7 +5,13 @@ from collections.abc import Iterator
 import pytest
 
 from iarnet.models.replication import ReplicationStatus
-from tests.support.data.member_containers import REPLICATION, Members, build_member_image, create_members, run_docker
+from tests.support.data.member_containers import (
+    REPLICATION,
+    Members,
+    build_member_image,
+    create_members,
+    run_docker,
+)
 from tests.support.data.replicated_postgres import PATRONI_IMAGE, require_patroni_image
 from tests.support.node.harness import until
 
@@ -124,6 +130,31 @@ def test_switchovers_fencing_and_lost_quorum(members: Members) -> None:
     members.start(*others)
     members.wait(primary)
     assert members.sql(members.find_primary(primary), READ).startswith("first second")
+
+
+def test_paused_primary_does_not_take_the_lock_from_its_successor(members: Members) -> None:
+    start_cluster(members)
+    former = members.find_primary(1)
+    other = former % 3 + 1
+
+    run_docker("pause", f"{members.owner}-{former}")
+    successor = members.find_primary(other)
+    members.sql(successor, insert("second"))
+    run_docker("unpause", f"{members.owner}-{former}")
+
+    wait_for_words(members, former, "first second")
+    members.wait(other)
+    assert members.sql(members.find_primary(other), READ) == "first second"
+
+
+def test_waiting_commits_leave_connections_free(members: Members) -> None:
+    start_cluster(members)
+    primary = members.find_primary(1)
+    members.sql(primary, "ALTER SYSTEM SET synchronous_standby_names = 'absent'")
+    members.sql(primary, "SELECT pg_reload_conf()")
+    script = 'for _ in $(seq 60); do timeout 60 psql --username=app --command="$0" 2>&1 & done | grep -m1 canceling'
+
+    assert members.execute(primary, "sh", "-c", script, insert("unacknowledged")).returncode == 0
 
 
 def test_existing_data_gains_and_loses_replicas(members: Members) -> None:

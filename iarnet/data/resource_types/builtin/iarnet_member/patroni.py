@@ -9,7 +9,7 @@ from .postgres import WRAPPER_DIRECTORY, read_configured_parameter
 from .report import ClusterState
 from .settings import (
     CLUSTER_ROLE,
-    ETCD_CLIENT_PORT,
+    ETCD_RELAY_PORT,
     LIMIT_MINIMUMS,
     LOOPBACK,
     PATRONI_PORT,
@@ -47,7 +47,7 @@ def write_local_config(settings: Settings, volume: Volume, node: str, *, is_stan
             "authentication": {"username": "iarnet", "password": settings.derive_secret("api")},
         },
         # With `use_proxies`, it never turns to the etcd of another member.
-        "etcd3": {"hosts": [f"{LOOPBACK}:{ETCD_CLIENT_PORT}"], "use_proxies": True},
+        "etcd3": {"hosts": [f"{LOOPBACK}:{ETCD_RELAY_PORT}"], "use_proxies": True},
         "watchdog": {"mode": "off"},
         "tags": {"nosync": is_standing_by},
         "postgresql": {

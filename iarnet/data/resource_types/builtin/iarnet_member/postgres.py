@@ -114,7 +114,7 @@ def reset_slot(name: str) -> None:
 
 
 def list_waiting_commits() -> set[tuple[int, bytes]]:
-    """Return the process ID and the title of each session that waits for a synchronous standby, without connecting."""
+    """Return the process ID and title of each session that waits for a synchronous standby, without connecting."""
     found = set()
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):

@@ -18,6 +18,7 @@ from .certificates import create_certificates
 from .container import STOP_SIGNALS, prepare_container
 from .maintenance import Durations, Maintenance, is_settled
 from .membership import check_replacement, choose_founder, explain_lost_membership
+from .relay import EtcdRelay
 from .report import Report
 from .settings import MemberError, Settings
 from .status import Survey
@@ -66,6 +67,8 @@ class Supervisor:
         self._leader: str | None = None
         self._stand_by_until = self._stay_out_until = 0.0
         self._patroni_lock, self._admission_lock = threading.RLock(), threading.Lock()
+        self._lock_expires_at: float | None = None
+        self._relay = EtcdRelay(lambda: not self._may_have_lost_lock())
         self._durations = Durations()
         self._maintenance = Maintenance(settings)
 
@@ -82,6 +85,7 @@ class Supervisor:
             "/stay-out": self._stay_out,
         }
         serve_routes(self._settings, routes)
+        self._relay.start()
         fence = threading.Thread(target=self._fence_server, daemon=True)
         fence.start()
         while not self._is_stopping and fence.is_alive():
@@ -250,24 +254,38 @@ class Supervisor:
 
     def _fence_server(self) -> None:
         """End the server if Patroni has exited, or if it is a primary whose lock may be about to expire."""
-        expires_at: float | None = None
         while True:
             time.sleep(0.5)
             process = self._patroni
             if process and process.poll() is not None and not self._is_stopping:
                 self._kill_patroni(f"Patroni exited with status {process.returncode}", process)
-            if not process or not postgres.is_writable(self._volume):
-                expires_at = None
+            if process is None or process is not self._patroni:
+                self._lock_expires_at = None
                 continue
-            now = time.monotonic()
-            # A server is promoted only just after its lock was renewed.
-            expires_at = expires_at or now + _FENCE_CHECK_S
-            if expires_at - now <= _FENCE_CHECK_S:
-                with suppress(MemberError):
-                    timeout_s = min(2.5, max(0.5, (expires_at - now - _FENCE_MARGIN_S) / 2))
-                    expires_at = now + etcd.read_lock_lifetime(self._node, timeout_s)
-            if time.monotonic() > expires_at - _FENCE_MARGIN_S and postgres.is_writable(self._volume):
+            is_primary = postgres.is_writable(self._volume)
+            if self._may_have_lost_lock():
+                self._relay.disconnect()
+            # After a pause, a primary must not confirm a lock that it may have lost and taken again.
+            if not (is_primary and self._may_have_lost_lock()):
+                self._confirm_lock(is_primary=is_primary)
+            if self._may_have_lost_lock() and postgres.is_writable(self._volume):
                 self._kill_patroni("the primary's lock was not renewed", process)
+                self._lock_expires_at = None
+
+    def _confirm_lock(self, *, is_primary: bool) -> None:
+        """Read when a primary's lock expires. A former primary's deadline stands until its etcd is current again."""
+        now = time.monotonic()
+        if is_primary and self._lock_expires_at is None:
+            self._lock_expires_at = now + _FENCE_CHECK_S  # a server is promoted only just after its lock was renewed
+        if self._lock_expires_at is not None and (remaining_s := self._lock_expires_at - now) <= _FENCE_CHECK_S:
+            with suppress(MemberError):
+                timeout_s = min(2.5, max(0.5, (remaining_s - _FENCE_MARGIN_S) / 2))
+                lifetime_s = etcd.read_lock_lifetime(self._node, timeout_s)
+                self._lock_expires_at = now + lifetime_s if is_primary else None
+
+    def _may_have_lost_lock(self) -> bool:
+        expires_at = self._lock_expires_at
+        return expires_at is not None and time.monotonic() > expires_at - _FENCE_MARGIN_S
 
     def _kill_patroni(self, reason: str, expected: subprocess.Popen[bytes] | None = None) -> None:
         """End Patroni and the server at once. The main loop starts them again if this member still has a vote."""
