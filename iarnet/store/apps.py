@@ -254,19 +254,22 @@ def _discard(connection: Connection, app: App, run_id: str, now: datetime) -> bo
 
 def read_app(connection: Connection, name: str) -> App:
     """Return an app, or raise `NotFound`."""
-    app = find_app(connection, name)
-    if app is None and (yielded := _find_yielded(connection, name)):
+    if (app := find_app(connection, name)) is None:
+        raise explain_other_controller(connection, name) or app_not_found_error(name)
+    return app
+
+
+def explain_other_controller(connection: Connection, name: str) -> NotFound | None:
+    """Return the error for an application or a resource that another node controls, or None if none is known."""
+    if yielded := _find_yielded(connection, name):
         controller = yielded.claim.controller_name
         message = f"{name} was adopted by node {controller}, which controls it now."
-        raise NotFound(message, where=name, hint=f"Manage it on {controller}.")
-    if app is None:
-        entries: list[ControlEntry] = [*select_rows(connection, _CONTROLS, app=name).scalars()]
-        others = sorted({e.claim.controller_name for e in entries if e.role == "owner" and not e.claim.is_deleted})
-        if others:
-            hint = f"It is controlled by {' or '.join(others)}. Run the command there."
-            raise NotFound(f"App {name} not found on this node.", where=name, hint=hint)
-        raise app_not_found_error(name)
-    return app
+        return NotFound(message, where=name, hint=f"Manage it on {controller}.")
+    entries: list[ControlEntry] = [*select_rows(connection, _CONTROLS, app=name).scalars()]
+    if others := sorted({e.claim.controller_name for e in entries if e.role == "owner" and not e.claim.is_deleted}):
+        hint = f"It is controlled by {' or '.join(others)}. Run the command there."
+        return NotFound(f"{name} was not found on this node.", where=name, hint=hint)
+    return None
 
 
 def find_app(connection: Connection, name: str) -> App | None:

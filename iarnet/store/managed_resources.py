@@ -10,7 +10,7 @@ from iarnet.models.model_binding import is_reserved_for_models
 from iarnet.models.project import ProjectFilter
 from iarnet.models.workload import is_task_app, is_task_image_app
 from iarnet.store.app_names import claim_app_name, filter_by_project
-from iarnet.store.apps import find_app, require_not_adopted
+from iarnet.store.apps import explain_other_controller, find_app, require_not_adopted
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import managed_resources, resource_bindings
@@ -78,7 +78,7 @@ def read_resource(connection: Connection, name: str) -> ManagedResource:
     """Return a resource, or raise `NotFound`."""
     if resource := find_resource(connection, name):
         return resource
-    raise resource_not_found_error(name)
+    raise explain_other_controller(connection, name) or resource_not_found_error(name)
 
 
 def detach_preview_resources(connection: Connection, app: str) -> None:

@@ -67,6 +67,14 @@ async def check_new_members(store: Store, resource_type: ResourceType, resource:
     await require_machines(store, resource_type, resource, None)
 
 
+def read_replacement_delay_s(resource_type: ResourceType, resource: ManagedResource) -> float:
+    """Return the seconds for which a member's machine may be lost, or 0 for a resource without members."""
+    if not is_replicated(resource_type, resource.settings):
+        return 0
+    value = resolve_settings(resource_type, {}, resource.settings)[REPLACE_AFTER_SETTING]
+    return parse_duration_s(str(value), resource.name)
+
+
 async def fit_to_machines(store: Store, resource_type: ResourceType, resource: ManagedResource) -> ManagedResource:
     """Return a new resource as it is, or as a single server if there are too few machines for its members."""
     try:
@@ -172,8 +180,8 @@ class MemberReplacer:
             is_started = await self._converge(ChangeRequest(app=name, cause="heal", fetch=False))
             return _RETRY_S if is_started else _INTERVAL_S
         resource_type = self._catalog.get_type_of(resource)
-        grace = resolve_settings(resource_type, {}, resource.settings)[REPLACE_AFTER_SETTING]
-        due = [each for each, since in lost.items() if loop_time() - since >= parse_duration_s(str(grace), name)]
+        delay_s = read_replacement_delay_s(resource_type, resource)
+        due = [each for each, since in lost.items() if loop_time() - since >= delay_s]
         if not due:
             self._obstacles.pop(name, None)
             return _INTERVAL_S

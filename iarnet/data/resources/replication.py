@@ -119,9 +119,10 @@ async def require_primary(store: Store, providers: Providers, app: str, template
     name = status.primary.name if status.primary and status.accepts_writes else None
     if found := next((each for each in members if each.component == name), None):
         return found
-    reason = f"The provider of {name} is unreachable." if name else status.reason
-    hint = f"Check its members with `iarnet status {app}`, and try again."
-    raise Conflict(f"{app} has no primary that can be written to. {reason}".strip(), where=app, hint=hint)
+    message = f"{app} has no primary that can be written to. {status.reason}".strip()
+    if name:
+        message = f"{app} accepts writes, but this node cannot reach the provider of its primary, {name}."
+    raise Conflict(message, where=app, hint=f"Check its members with `iarnet status {app}`, and try again.")
 
 
 async def await_members(store: Store, providers: Providers, app: str, template: ReplicationTemplate) -> str:

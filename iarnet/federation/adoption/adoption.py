@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from pydantic import ValidationError
 
+from iarnet.data.resources.members import read_replacement_delay_s
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, InvalidInput, NotFound, StaleEpoch
 from iarnet.federation.adoption.app_state import (
     list_bound_models,
@@ -109,6 +110,13 @@ class AdoptionService:
     async def check_record(self, record: ControlRecord) -> None:
         """Raise the error with which the adoption of a record's application would be refused."""
         await self._prepare_import(self._require_admin(), record)
+
+    def read_patience_s(self, record: ControlRecord) -> float:
+        """Return for how many seconds an application needs no controller: a database's members fail over alone."""
+        with suppress(IarnetError):  # the adoption reports it
+            if record.sealed_state and (resource := open_record(self._require_admin(), record).resource):
+                return read_replacement_delay_s(self._context.catalog.get_type_of(resource), resource)
+        return 0
 
     def follows_resource(self, record: ControlRecord) -> bool:
         """Return whether an application belongs with a resource that this node has adopted.

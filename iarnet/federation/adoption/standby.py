@@ -232,8 +232,10 @@ class StandbyService:
         standbys = _list_standbys(claim, members)
         if claim.key not in self._lost_at or not members or members[0].info.id not in standbys:
             return _RETRY_S
+        entry = self._context.table.find(claim.key)
+        grace_s = max(GRACE_S, self._adoption.read_patience_s(entry.record) if entry else 0)
         # Each standby leaves the one before it time to succeed.
-        delay_s = GRACE_S * (1 + standbys.index(members[0].info.id))
+        delay_s = grace_s + GRACE_S * standbys.index(members[0].info.id)
         if (remaining_s := self._lost_at[claim.key] + delay_s - loop_time()) > 0:
             return min(remaining_s, _RETRY_S)
         if not await self._has_majority(claim, sees_controller=False):

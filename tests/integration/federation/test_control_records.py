@@ -672,8 +672,20 @@ async def test_client_follows_its_resource_although_its_controller_has_returned(
             await wait_until(lambda: sum(each.role == "yielded" for each in origin.table.list_entries()) == 2)
 
     assert [each.app for each in await adopter.store.resource_bindings.list_bindings(resource="main")] == ["shop"]
+    with pytest.raises(NotFound, match="main was adopted by node admin"):
+        await origin.store.resources.get("main")
     with pytest.raises(Conflict, match="controls blog and is running"):
         await adopter.adopt(app="blog")
+
+
+@pytest.mark.parametrize(("settings", "expected_s"), [({}, 0), ({"replicas": 3}, 600)])
+async def test_standby_leaves_a_replicated_database_alone_until_a_member_is_due(
+    network: Network, settings: dict[str, int], expected_s: int
+) -> None:
+    main = build_resource(ResourceCatalog(), "main", "postgres", settings, project="default", actor="ann", now=now())
+    record = build_record(network.owner.member.credentials, build_state("main").model_copy(update={"resource": main}))
+
+    assert network.admin.adoption.read_patience_s(record) == expected_s
 
 
 async def test_default_domain_and_its_certificate_follow_the_control_there_and_back(network: Network) -> None:
