@@ -16,6 +16,7 @@ import pytest
 from tests.support.data.replicated_shop import Shop, find_member_container, open_shop, run_in_member
 from tests.support.node.cluster import ClusterNode, create_cluster
 from tests.support.node.harness import until
+from tools.cluster.hosts import ClusterError
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(5400)]
 
@@ -118,8 +119,10 @@ def kill_primary_server(trial: Trial, primary: ClusterNode) -> None:
 def freeze_primary(trial: Trial, primary: ClusterNode) -> None:
     """It resumes in the belief that it is the primary, with its clients' connections open."""
     primary.engine.docker("pause", container := find_member_container(primary))
-    trial.wait_for_writes(trial.list_others(primary))
-    primary.engine.docker("unpause", container)
+    try:
+        trial.wait_for_writes(trial.list_others(primary))
+    finally:  # a frozen process cannot be killed
+        primary.engine.docker("unpause", container)
 
 
 def power_off_primary(trial: Trial, primary: ClusterNode) -> None:
@@ -180,6 +183,11 @@ def read_variable(node: ClusterNode, name: str) -> str:
     return run_in_member(node, "printenv", name).strip()
 
 
+def read_address(node: ClusterNode) -> str:
+    template = "--format={{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
+    return node.engine.docker("inspect", template, find_member_container(node)).strip()
+
+
 def query(shop: Shop, sql: str) -> str:
     return run_in_member(shop.wait_until_replicated(), "psql", "-At", "--username=app", f"--command={sql}")
 
@@ -201,15 +209,18 @@ def keep_writing(nodes: Sequence[ClusterNode]) -> Iterator[list[Write]]:
         finally:
             connection.terminate()
 
-    def run(node: ClusterNode, address: str) -> None:
-        with node.host.enter():
-            while not done.wait(0.3):
-                with suppress(OSError, asyncpg.PostgresError, asyncpg.InterfaceError):
+    def run(node: ClusterNode) -> None:
+        address = ""
+        while not done.wait(0.3):
+            try:
+                address = address or read_address(node)
+                with node.host.enter(), suppress(asyncpg.PostgresError, asyncpg.InterfaceError):
                     asyncio.run(write(node, address))
+            except (OSError, ClusterError):
+                address = ""  # the member may be in a new container
+                done.wait(0.7)
 
-    template = "--format={{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
-    addresses = [node.engine.docker("inspect", template, find_member_container(node)).strip() for node in nodes]
-    threads = [threading.Thread(target=run, args=pair) for pair in zip(nodes, addresses, strict=True)]
+    threads = [threading.Thread(target=run, args=(node,)) for node in nodes]
     for thread in threads:
         thread.start()
     try:
