@@ -14,7 +14,7 @@ from tools.bench.report import BenchmarkResult
 
 REPETITIONS = 3
 _SWITCHOVER_GOAL_S, _FAILOVER_GOAL_S, _THROUGHPUT_GOAL = 5.0, 30.0, 0.85
-_PGBENCH = 'PGPASSWORD="$POSTGRES_PASSWORD" exec pgbench --username=app "$@"'
+_PGBENCH = 'PGPASSWORD="$POSTGRES_PASSWORD" exec pgbench --username=app "$@" app'
 
 
 async def run(generator: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
