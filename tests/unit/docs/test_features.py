@@ -1,4 +1,4 @@
-"""The lists of features and requirements name existing tests."""
+"""The lists of features and requirements name existing tests, and classify their limitations."""
 
 import re
 from pathlib import Path
@@ -8,6 +8,7 @@ import pytest
 ROOT = Path(__file__).parents[3]
 FEATURES, REQUIREMENTS = ROOT / "docs" / "features.md", ROOT / "docs" / "requirements.md"
 REQUIREMENT_COUNTS = {"IAR": 84, "CNET": 18, "RMA": 19, "ISA": 17, "UTO": 10, "CARD": 12, "ADD": 6}
+LIMITATION_KINDS = ("Not built", "Not tested")
 
 
 def read_rows(document: Path, first_heading: str) -> list[list[str]]:
@@ -20,6 +21,12 @@ def is_defined(node_id: str) -> bool:
     path, _, name = node_id.partition("::")
     file = ROOT / path
     return file.is_file() and bool(re.search(rf"^(async )?def {re.escape(name)}\(", file.read_text(), re.MULTILINE))
+
+
+def is_classified(limitation: str) -> bool:
+    """Return whether a cell is empty, or each of its lines starts with a kind of limitation."""
+    labeled = rf"\*\*({'|'.join(LIMITATION_KINDS)}):\*\* \S"
+    return not limitation or all(re.match(labeled, line) for line in limitation.split("<br>"))
 
 
 @pytest.mark.parametrize(("document", "heading", "column"), [(FEATURES, "feature", 3), (REQUIREMENTS, "ID", 2)])
@@ -41,5 +48,17 @@ def test_every_requirement_has_one_row() -> None:
     assert [row[0] for row in read_rows(REQUIREMENTS, "ID")] == expected
 
 
+def test_every_limitation_is_not_built_or_not_tested() -> None:
+    limitations = {row[0]: row[3] for row in read_rows(REQUIREMENTS, "ID")}
+    assert any(limitations.values())
+    assert [name for name, limitation in limitations.items() if not is_classified(limitation)] == []
+
+
+@pytest.mark.parametrize("limitation", ["No real GPU.", "**Not built:**", "**Not built:** A DHT.<br>No real GPU."])
+def test_unclassified_limitation_is_detected(limitation: str) -> None:
+    assert not is_classified(limitation)
+
+
 def test_features_end_with_the_limitations() -> None:
     assert re.findall(r"^## (.*)", FEATURES.read_text(), re.MULTILINE)[-1] == "Limitations"
+    assert tuple(re.findall(r"^### (.*)", FEATURES.read_text(), re.MULTILINE)) == LIMITATION_KINDS
