@@ -15,7 +15,7 @@ $(if $(SHARD),$(if $(filter test-all,$(MAKECMDGOALS)),,$(error SHARD applies onl
 
 .DEFAULT_GOAL := help
 .PHONY: help venv runtime machine machine-down check protos quick test journeys test-all durations bench chaos fuzz up down cluster cluster-down clean
-.PHONY: docs openapi web web-optional web-types sdk build docker-build install
+.PHONY: docs openapi web web-optional web-types sdk build docker-build release install
 .PHONY: api-check api-baseline
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
@@ -112,7 +112,10 @@ build: ## build the wheels of the node and the client in dist/
 	@$(PYTHON) tools/setup/distribution.py build
 
 docker-build: ## build the container image (IMAGE=iarnet:latest)
-	@docker build --tag "$(IMAGE)" .
+	@$(PYTHON) tools/setup/distribution.py image "$(IMAGE)"
+
+release: ## build the wheels, the image and the chart in dist/release, with checksums and a bill of materials
+	@host="$$($(PYTHON) tools/setup/machine.py host)" && DOCKER_HOST="$$host" $(PYTHON) tools/setup/distribution.py release
 
 install: ## install the program and a systemd unit (PREFIX=/usr/local)
 	@$(PYTHON) tools/setup/distribution.py install "$(PREFIX)"

@@ -23,6 +23,7 @@ VERSIONS = MappingProxyType(
         "nomad": "1.6.3",
         "pytorch-cpu": "2.10.0",
         "seaweedfs": "4.18",
+        "syft": "1.44.0",
         "traefik": "3.7.1",
     }
 )

@@ -5,7 +5,7 @@ replicaCount: 1
 
 image:
   repository: iarnet
-  tag: latest
+  tag: 0.1.0
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
