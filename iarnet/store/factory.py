@@ -3,16 +3,14 @@
 import os
 from pathlib import Path
 
-from sqlalchemy import URL, Connection, make_url
+from sqlalchemy import URL, make_url
 from sqlalchemy.exc import ArgumentError
 
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.lease_rows import read_leases, select_for_update
-from iarnet.store.metering import meter_existing_leases
 from iarnet.store.processes import format_session_name
-from iarnet.store.schema_upgrade import upgrade_schema
+from iarnet.store.schema_upgrade import require_supported_file, upgrade_schema
 from iarnet.store.sql import SqlStore
 from iarnet.store.sqlite import SqliteDatabase
 
@@ -31,13 +29,14 @@ async def open_store(url: str, clock: Clock, *, process_id: str = "") -> SqlStor
         process_id: Lets the node's other processes end the sessions of this one if it is lost.
 
     Raises:
-        InvalidConfig: The URL is unsupported, or the schema is from an incompatible version.
+        InvalidConfig: The URL is unsupported, or the schema is from a pre-release or a newer version. The
+            database is left untouched.
         StoreUnavailable: The database does not respond.
         PrerequisiteMissing: The SQLite file cannot be created.
     """
     database = open_database(url, process_id)
     try:
-        await database.write(lambda connection: _upgrade(connection, clock))
+        await database.write(upgrade_schema)
     except BaseException:
         await database.aclose()
         raise
@@ -59,11 +58,6 @@ def open_database(url: str, process_id: str = "") -> Database:
             raise _invalid_url_error(f"database_url uses the unsupported database {other}.")
 
 
-def _upgrade(connection: Connection, clock: Clock) -> None:
-    if upgrade_schema(connection):
-        meter_existing_leases(connection, read_leases(connection, select_for_update()), clock())
-
-
 def _open_sqlite(url: URL) -> Database:
     if url.database in (None, "", ":memory:"):
         raise _invalid_url_error("database_url must name a file, because several connections share the database.")
@@ -74,6 +68,7 @@ def _open_sqlite(url: URL) -> Database:
             where="database_url",
             hint="Use the configuration file that `iarnet node migrate` has written. Do not override database_url.",
         )
+    require_supported_file(path, "database", where=str(path))
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch(mode=0o600)

@@ -85,14 +85,6 @@ def meter_lease_changes(connection: Connection, changes: Iterable[LeaseChange]) 
             connection.execute(_DELAY_MEMBERS, {"id": lease.id, "at": at_ms, "start_ms": start_ms})
 
 
-def meter_existing_leases(connection: Connection, leases: Iterable[Lease], now: datetime) -> None:
-    """Open records, from now on, for those of the leases that have none because an older version wrote them."""
-    metered = {row.lease_id for row in connection.execute(_OPEN)}
-    for lease in leases:
-        if lease.id not in metered:
-            _open_record(connection, lease, to_milliseconds(now))
-
-
 def meter_machines(connection: Connection, before: Pool, after: Pool, now: datetime) -> None:
     """Open a record for each machine of a pool that has got an instance, and close those of removed ones."""
     old, new = ({each.name: each for each in pool.machines if each.instance_id} for pool in (before, after))

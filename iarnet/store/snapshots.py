@@ -6,7 +6,6 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from alembic.script import ScriptDirectory
 from sqlalchemy import (
     URL,
     BigInteger,
@@ -25,12 +24,12 @@ from sqlalchemy import (
 )
 from sqlalchemy.types import TypeEngine
 
-from iarnet.errors import Conflict, InvalidConfig, StoreUnavailable
-from iarnet.store.alembic_runner import MIGRATIONS_DIR, run_migrations
+from iarnet.errors import Conflict, StoreUnavailable
+from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.columns import UtcDateTime
 from iarnet.store.database import format_database_url, translate_database_errors
 from iarnet.store.environment_links import renew_restored_previews
-from iarnet.store.schema_upgrade import read_schema_revision, upgrade_schema
+from iarnet.store.schema_upgrade import read_schema_revision, require_supported_schema, upgrade_schema
 from iarnet.store.tables import (
     apps,
     change_log,
@@ -63,7 +62,7 @@ def write_snapshot(connection: Connection, file: Path) -> None:
     `connection` is in a transaction that has not been used yet. Writers are not blocked.
 
     Raises:
-        InvalidConfig: The schema is from a newer version.
+        InvalidConfig: The schema is from a pre-release or a newer version.
     """
     if connection.dialect.name == "postgresql":
         connection.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY")
@@ -74,12 +73,8 @@ def write_snapshot(connection: Connection, file: Path) -> None:
 
 
 def list_task_archives(file: Path) -> list[str]:
-    """Return the names of the files in `tasks.directory` that a snapshot of any version refers to."""
+    """Return the names of the files in `tasks.directory` that a snapshot refers to."""
     with _connect(file) as snapshot:
-        schema = inspect(snapshot)
-        columns = schema.get_columns(file_sets.name) if schema.has_table(file_sets.name) else []
-        if not any(each["name"] == file_sets.c.archive.name for each in columns):
-            return []
         return sorted({*snapshot.scalars(select(file_sets.c.archive))})
 
 
@@ -88,7 +83,7 @@ def load_snapshot(connection: Connection, file: Path, *, taken_at: datetime, now
 
     Raises:
         Conflict: A node has used the database.
-        InvalidConfig: The snapshot or the database is from a newer version.
+        InvalidConfig: The snapshot or the database is from a pre-release or a newer version.
     """
     upgrade_schema(connection)
     if find_owner(connection):
@@ -159,13 +154,8 @@ def _digest_rows(each: TableClause, connection: Connection) -> tuple[int, int]:
 
 
 def _require_known_revision(connection: Connection) -> str:
-    revision = read_schema_revision(connection) or ""
-    if revision not in {script.revision for script in ScriptDirectory(str(MIGRATIONS_DIR)).walk_revisions()}:
-        raise InvalidConfig(
-            f"The store has the schema {revision}, which this version of IARNet does not know.",
-            where="database_url",
-            hint="Use the version of IARNet that the node runs.",
-        )
+    revision, where = read_schema_revision(connection) or "", format_database_url(connection.engine.url)
+    require_supported_schema(revision, "database", where=where, allow_newer=False)
     return revision
 
 

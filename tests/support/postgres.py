@@ -73,6 +73,13 @@ def reset_database(server: str, template: str = "template0") -> None:
     _psql(f"{server}/template1", "DROP DATABASE postgres WITH (FORCE)", create)
 
 
+def dump_database(url: str) -> list[str]:
+    """Return the statements that recreate a database's schema and rows."""
+    dump = subprocess.run([BIN / "pg_dump", url], check=True, capture_output=True, text=True).stdout
+    # The commands for psql have a random key.
+    return [line for line in dump.splitlines() if not line.startswith("\\")]
+
+
 def _psql(url: str, *statements: str) -> None:
     commands = [argument for statement in statements for argument in ("-c", statement)]
     psql = [str(BIN / "psql"), "-qX", "-v", "ON_ERROR_STOP=1", url, *commands]

@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import re
 import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,8 +10,11 @@ from pathlib import Path
 
 from iarnet.errors import AlreadyExists, InvalidConfig
 
-DATA_FORMAT = "2"
-"""Version of the files in a data directory, Temporal's histories included. It is kept in the file `format`."""
+DATA_FORMAT = 3
+"""Version of the files in a data directory, Temporal's histories included. It is kept in the file `format`.
+
+Lower numbers belong to pre-release versions. A version that raises it must convert directories of format 3.
+"""
 
 
 @contextmanager
@@ -18,7 +22,7 @@ def lock_data_directory(directory: Path) -> Iterator[None]:
     """Lock the data directory for this process, creating it if necessary.
 
     Raises:
-        InvalidConfig: The directory has another format. It is left untouched.
+        InvalidConfig: The directory is from a pre-release or a newer version. It is left untouched.
         AlreadyExists: Another node holds the lock.
     """
     require_data_format(directory)
@@ -68,16 +72,21 @@ def read_or_create_token(path: Path) -> str:
 
 
 def require_data_format(directory: Path) -> None:
-    """Raise `InvalidConfig` if a node has used the directory with another format. Nothing is written."""
-    marker = directory / "format"
-    if not (directory / "node.lock").exists() and not marker.exists():
-        return
-    found = marker.read_text(errors="replace").strip() if marker.exists() else "0"
-    if found != DATA_FORMAT:
-        raise InvalidConfig(
-            "The data directory was written by an incompatible version of IARNet "
-            f"(format {found}, not {DATA_FORMAT}).",
-            where=str(directory),
-            hint="Nothing was changed. Stop its applications with the version that wrote it, then move the "
-            "directory aside or choose another one with --data-dir.",
-        )
+    """Check that this version can use a data directory and the SQLite store in it. Nothing is written.
+
+    Raises:
+        InvalidConfig: A pre-release or a newer version has used it, or its `format` file is damaged.
+    """
+    # Imported lazily: the commands that only look for the lock's holder need no SQLAlchemy.
+    from iarnet.store.schema_upgrade import build_version_error, require_supported_file
+
+    marker, where = directory / "format", str(directory)
+    if marker.exists() or (directory / "node.lock").exists():
+        found = marker.read_text(errors="replace").strip() if marker.exists() else "0"
+        if not re.fullmatch(r"[0-9]{1,9}", found):
+            hint = "Nothing was changed. Choose another directory with --data-dir, or restore a backup into one."
+            raise InvalidConfig("The data directory's format is not a number.", where=str(marker), hint=hint)
+        if int(found) != DATA_FORMAT:
+            detail = f"format {found}, not {DATA_FORMAT}"
+            raise build_version_error("data directory", detail, is_newer=int(found) > DATA_FORMAT, where=where)
+    require_supported_file(directory / "iarnet.db", "data directory", where=where)

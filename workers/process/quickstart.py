@@ -29,6 +29,10 @@ IARNET_EXECUTABLE = Path(sys.executable).parent / "iarnet"
 _START_TIMEOUT_S = 90.0
 _STOP_TIMEOUT_S = 30.0
 _CHANGING = ("deploying", "stopping", "deleting")
+_OTHER_VERSION_HINT = (
+    "Nothing was changed. To keep the data, check out the version that wrote it. To start over, run `make down` with "
+    "that version, and then `mv .iarnet/data .iarnet/data.old && make up` with this one."
+)
 
 
 def main(argv: list[str]) -> int:
@@ -36,7 +40,7 @@ def main(argv: list[str]) -> int:
     try:
         require_data_format(STATE_DIR / "data")
     except InvalidConfig as error:
-        print(f"{error.where}: {error.message}\n{error.hint}", file=sys.stderr)
+        print(f"{error.where}: {error.message}\n{_OTHER_VERSION_HINT}", file=sys.stderr)
         return 1
     match argv:
         case ["up", *repository]:

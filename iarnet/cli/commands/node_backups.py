@@ -50,11 +50,15 @@ def back_up_node(
     """
     import asyncio
 
+    from workers.process.data_directory import require_data_format
+
     session = get_session(ctx)
     loaded = load_local_settings(session)
     data_dir = loaded.settings.data_dir.resolve()
     if not data_dir.is_dir():
         raise NotFound(f"There is no node in {data_dir}.", where="--data-dir", hint="Name the node's data directory.")
+    with report_file_errors():
+        require_data_format(data_dir)
     for path in (key_file, *(() if _is_url(repository) else (Path(repository),))):
         if (session.cwd / path).resolve().is_relative_to(data_dir):
             message = f"{path} is in the data directory, so it would be lost with the node."

@@ -127,10 +127,13 @@ def _parse_url(session: CliSession, current: Settings, text: str, reads_password
 
 
 def _require_own_node(directory: Path) -> None:
+    from workers.process.data_directory import require_data_format
+
     if not (lock := directory / "node.lock").exists():
         raise NotFound("No node has run here.", where=str(directory), hint="Select one with --data-dir or --config.")
     if lock.stat().st_uid != os.geteuid():
         raise Forbidden("The node belongs to another user.", where=str(directory), hint="Run this as that user.")
+    require_data_format(directory)
 
 
 def _require_effective(loaded: LoadedSettings, file: Path, values: dict[str, object]) -> None:

@@ -19,6 +19,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.base import Clock
 from iarnet.store.database import Database, format_database_url
 from iarnet.store.factory import open_database, open_store
+from iarnet.store.schema_upgrade import require_supported_file
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.snapshots import find_owner, list_task_archives, load_snapshot, write_snapshot
 
@@ -111,7 +112,7 @@ async def restore_archive(settings: Settings, file: Path, clock: Clock) -> bool:
     Raises:
         Conflict: The database or a key file belongs to another node.
         BackupCorrupt: The archive is malformed.
-        InvalidConfig: The archive is from a newer version.
+        InvalidConfig: The archive is from a pre-release or a newer version.
         OSError: A file cannot be written.
     """
     manifest, snapshot = read_manifest(file), file.with_name(_STORE)
@@ -122,12 +123,13 @@ async def restore_archive(settings: Settings, file: Path, clock: Clock) -> bool:
         raise Conflict(f"The database belongs to another installation, {owner}.", where=where, hint=hint)
     with ExitStack() as undo:
         with _read_archive(file) as archive:
+            with snapshot.open("xb") as target:
+                copyfileobj(_open_member(archive, _STORE), target)
+            require_supported_file(snapshot, "backup", where="--id", allow_newer=False)
             for name, path in (_locate_keys(settings) | {CONFIG_COPY: settings.data_dir / CONFIG_COPY}).items():
                 if name == _KEY or name in archive.getnames():
                     _create_private_file(path, _open_member(archive, name).read(), undo)
             _restore_task_files(archive, settings.task_file_storage.directory, undo)
-            with snapshot.open("xb") as target:
-                copyfileobj(_open_member(archive, _STORE), target)
         if owner is None:
             await _prepare_snapshot(snapshot, clock)
             undo.callback(_remove_files, [p for p in _list_sqlite_files(settings.database_url) if not p.exists()])

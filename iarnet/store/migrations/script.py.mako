@@ -8,7 +8,7 @@ from alembic import op
 
 from iarnet.store.columns import UtcDateTime
 
-# An older program rejects this schema unless the ID names one that it knows: "0102_from_0100" only adds to 0100.
+# An older program rejects this schema unless the ID names one that it knows: "1002_from_1000" only adds to 1000.
 revision = ${repr(up_revision)}
 down_revision = ${repr(down_revision)}
 

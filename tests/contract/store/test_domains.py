@@ -2,20 +2,13 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from contextlib import aclosing
 from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from sqlalchemy import Connection
 
 from iarnet.errors import AlreadyExists, NotFound
-from iarnet.models.app import AppOverrides
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
-from iarnet.store import tables
-from iarnet.store.alembic_runner import run_migrations
-from iarnet.store.base import Clock
-from iarnet.store.factory import open_database, open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT
 
@@ -159,29 +152,14 @@ async def test_set_problem_does_not_overwrite_concurrent_update(store: SqlStore)
     assert all(found.allow_http for found in await store.domains.list())
 
 
-async def test_upgrade_keeps_certificates_and_allows_the_consoles_domain(url: str, clock: Clock) -> None:
-    def create_old_database(connection: Connection) -> None:
-        run_migrations(connection, "0154_from_0153")
-        state = {
-            "title": "",
-            "status": "idle",
-            "revision": 0,
-            "epoch": 0,
-            "created_at": clock(),
-            "updated_at": clock(),
-        }
-        connection.execute(tables.apps.insert().values(name="shop", git=GIT, settings=AppOverrides(), **state))
-        connection.execute(tables.domains.insert().values(host=HOST, app="shop", domain=domain()))
-        connection.execute(tables.certificates.insert().values(host=HOST, certificate=certificate()))
-
-    async with aclosing(open_database(url)) as database:
-        await database.write(create_old_database)
-    async with aclosing(await open_store(url, clock)) as upgraded:
-        domains, console = upgraded.domains, domain("console.example.org", app="")
-        await domains.put(console)
-        await domains.put_certificate(certificate(console.host))
-        assert await domains.list_certificates() == [certificate(console.host), certificate()]
-        assert (await domains.list(), await domains.list(with_console=True)) == ([domain()], [console, domain()])
-        for thief in (domain(console.host), domain(app="")):
-            with pytest.raises(AlreadyExists):
-                await domains.put(thief)
+async def test_console_has_a_domain_without_an_application(store: SqlStore) -> None:
+    await store.apps.create("shop", GIT)
+    domains, console = store.domains, domain("console.example.org", app="")
+    for each in (domain(), console):
+        await domains.put(each)
+        await domains.put_certificate(certificate(each.host))
+    assert await domains.list_certificates() == [certificate(console.host), certificate()]
+    assert (await domains.list(), await domains.list(with_console=True)) == ([domain()], [console, domain()])
+    for thief in (domain(console.host), domain(app="")):
+        with pytest.raises(AlreadyExists):
+            await domains.put(thief)

@@ -1,9 +1,11 @@
 """Opening and migrating databases, and the errors for those that cannot be opened."""
 
 import asyncio
+import shutil
 import sqlite3
 import stat
 import sys
+from contextlib import aclosing, closing
 from pathlib import Path
 
 import pytest
@@ -17,7 +19,9 @@ from iarnet.store.schema_upgrade import HEAD_REVISION
 from iarnet.store.sqlite import SqliteDatabase
 from iarnet.store.tables import metadata
 from tests.contract.store.builders import GIT, ManualClock
-from tests.support.postgres import execute_sql, reset_database
+from tests.support.migrations import ADD_COLUMN, add_migration, hash_directory, read_revision, set_revision
+from tests.support.postgres import dump_database, execute_sql, reset_database
+from tests.support.stores import build_migrated_database
 
 
 async def test_data_survives_reopening(url: str, clock: ManualClock) -> None:
@@ -69,27 +73,52 @@ async def test_migrations_match_table_definitions(url: str, clock: ManualClock) 
     await database.aclose()
 
 
-@pytest.mark.parametrize("older", ["0001", "0007_from_0006"])
-async def test_database_of_a_development_build_is_rejected_unchanged(
-    url: str, clock: ManualClock, older: str
+async def test_migration_keeps_the_rows_and_a_failed_one_changes_nothing(
+    url: str, clock: ManualClock, tmp_path: Path
 ) -> None:
-    await create_with_schema(url, clock, older)
-    with pytest.raises(InvalidConfig, match=rf"earlier development build \(schema {older}\)"):
+    await create_with_schema(url, clock, HEAD_REVISION)
+    with add_migration(tmp_path / "failing", f"{ADD_COLUMN}; 1 / 0"), pytest.raises(ZeroDivisionError):
         await open_store(url, clock)
-    database = open_database(url)
-    query = text("SELECT version_num, name FROM alembic_version, apps")
-    assert await database.read(lambda connection: tuple(connection.execute(query).one())) == (older, "shop")
-    await database.aclose()
+    assert await read_revision(url) == HEAD_REVISION
+    # This would fail if the column had remained.
+    with add_migration(tmp_path / "working", ADD_COLUMN) as newer:
+        await (await open_store(url, clock)).aclose()
+    async with aclosing(open_database(url)) as database:
+        query = text("SELECT version_num, name, added FROM alembic_version, apps")
+        assert await database.read(lambda connection: tuple(connection.execute(query).one())) == (newer, "shop", "x")
 
 
-@pytest.mark.parametrize("newer", ["9999", "9999_from_9998"])
-async def test_rejects_incompatible_newer_schema(url: str, clock: ManualClock, newer: str) -> None:
-    await create_with_schema(url, clock, newer)
-    with pytest.raises(
-        InvalidConfig, match=rf"newer version of IARNet: its schema is {newer}, but this version supports up to \d+"
-    ) as raised:
-        await open_store(url, clock)
-    assert "newer version" in raised.value.hint
+async def test_schema_of_another_version_is_refused_untouched(url: str, clock: ManualClock, tmp_path: Path) -> None:
+    def describe_database() -> object:
+        return hash_directory(tmp_path) if url.startswith("sqlite") else dump_database(url)
+
+    await create_with_schema(url, clock, HEAD_REVISION)
+    for revision, message, hint in (
+        *((each, "pre-release version", "empty database") for each in ("0001", "0100", "0165_from_0164")),
+        *((each, "newer version", "Install") for each in ("9999", "9999_from_9998", "9999_from_0165")),
+        ("ae1027a6acf", "does not belong to IARNet", "another database"),
+    ):
+        if url.startswith("sqlite"):
+            set_revision(tmp_path / "iarnet.db", revision, "DELETE")
+        else:
+            execute_sql(url.removesuffix("/postgres"), f"UPDATE alembic_version SET version_num = '{revision}'")
+        before = describe_database()
+        with pytest.raises(InvalidConfig, match=f"{message}.*{revision}") as raised:
+            await open_store(url, clock)
+        assert (hint in raised.value.hint, describe_database()) == (True, before)
+
+
+async def test_log_of_a_killed_version_is_not_merged(tmp_path: Path, clock: ManualClock) -> None:
+    (file := tmp_path / "iarnet.db").write_bytes(build_migrated_database())
+    with closing(sqlite3.connect(file, isolation_level=None)) as database:
+        database.execute("PRAGMA journal_mode = WAL")
+        database.execute("UPDATE alembic_version SET version_num = '9999'")
+        copy = shutil.copytree(tmp_path, tmp_path.with_name(f"{tmp_path.name}-killed"))
+    before = hash_directory(copy)
+    with pytest.raises(InvalidConfig, match="newer version"):
+        await open_store(f"sqlite:///{copy}/iarnet.db", clock)
+    index = {"iarnet.db-shm": ""}  # holds no data
+    assert hash_directory(copy) | index == before | index
 
 
 async def test_opens_compatible_newer_schema(url: str, clock: ManualClock) -> None:

@@ -7,14 +7,13 @@ from functools import partial
 from typing import Any
 
 import pytest
-from sqlalchemy import Connection, text
+from sqlalchemy import Connection
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.allocation import AllocationTerms, build_allocation_name
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.task import TaskResources, TaskSpec
 from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt
-from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.factory import open_database, open_store
 from iarnet.store.ledger import release_leases, reserve_leases
 from iarnet.store.sql import SqlStore
@@ -239,23 +238,3 @@ async def test_lent_usage_follows_the_controller_and_is_no_spend(priced: SqlStor
         ("lent", "origin", "shop", 1),
     ]
     await assert_cost(priced, clock, 0)
-
-
-async def test_leases_of_an_older_version_are_metered_from_the_upgrade(url: str, clock: ManualClock) -> None:
-    def create_old_database(connection: Connection) -> None:
-        run_migrations(connection, "0125_from_0124")
-        columns = "id, provider_id, app, component, instance, state, epoch, cpu_millis, memory_bytes, storage_bytes"
-        values = "'a', 'box', 'shop', 'web', 'a', 'active', 1, 2000, 0, 0"
-        connection.execute(text(f"INSERT INTO leases ({columns}, gpu_millis) VALUES ({values}, 0)"))
-
-    database = open_database(url)
-    await database.write(create_old_database)
-    await database.aclose()
-    for hours in (1, 2):
-        store = await open_store(url, clock)
-        try:
-            clock.advance(HOUR)
-            (row,) = (await report(store, clock.now)).rows
-        finally:
-            await store.aclose()
-        assert (row.project, row.workload, row.usage.core_hours, row.usage.cost) == ("default", "shop", 2 * hours, 0)

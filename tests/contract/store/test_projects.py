@@ -1,11 +1,9 @@
 """Projects, the projects of application names, and role bindings."""
 
 import asyncio
-from contextlib import aclosing
 from datetime import timedelta
 
 import pytest
-from sqlalchemy import Connection, text
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.access import MEMBER_ACTIONS, Resource, RoleBinding
@@ -15,8 +13,6 @@ from iarnet.models.domains import Domain
 from iarnet.models.lease import Lease
 from iarnet.models.resources import Resources
 from iarnet.models.volume import VolumeRecord
-from iarnet.store.alembic_runner import run_migrations
-from iarnet.store.factory import open_database, open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT, ManualClock, begin_input
 
@@ -150,20 +146,3 @@ async def test_concurrent_removals_leave_one_administrator(store: SqlStore) -> N
     (error,) = (each for each in results if isinstance(each, BaseException))
     assert isinstance(error, Conflict)
     assert "is the last administrator" in error.message
-
-
-async def test_upgrade_puts_what_exists_into_default(url: str, clock: ManualClock) -> None:
-    def create_old_database(connection: Connection) -> None:
-        run_migrations(connection, "0125_from_0124")
-        connection.execute(text("INSERT INTO volumes VALUES ('deleted', 'db/data', 'box', 1)"))
-        columns = "id, provider_id, app, component, instance, state, epoch, cpu_millis, memory_bytes, storage_bytes"
-        for app in ("shop", "lease.1"):
-            values = f"'{app}', 'box', '{app}', 'web', 'a', 'active', 1, 0, 0, 0"
-            connection.execute(text(f"INSERT INTO leases ({columns}, gpu_millis) VALUES ({values}, 0)"))
-
-    database = open_database(url)
-    await database.write(create_old_database)
-    await database.aclose()
-    async with aclosing(await open_store(url, clock)) as upgraded:
-        assert await upgraded.projects.map_app_names() == {"deleted": "default"}
-        assert {x.app: x.project for x in await upgraded.ledger.list_leases()} == {"shop": "default", "lease.1": ""}

@@ -1,5 +1,6 @@
 """A snapshot of either database fills either database."""
 
+from contextlib import aclosing
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -10,12 +11,13 @@ from sqlalchemy import Connection, select
 from iarnet.errors import Conflict, InvalidConfig
 from iarnet.models.app import AppEvent
 from iarnet.models.volume import VolumeRecord
-from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.factory import open_database, open_store
+from iarnet.store.schema_upgrade import HEAD_REVISION
 from iarnet.store.snapshots import find_owner, load_snapshot, write_snapshot
 from iarnet.store.sql import SqlStore
 from iarnet.store.tables import metadata
 from tests.contract.store.builders import GIT, ManualClock, begin_input, lease, provider_state, revision, spec
+from tests.support.migrations import ADD_COLUMN, add_migration, read_revision
 from tests.support.postgres import reset_database
 
 pytestmark = pytest.mark.slow
@@ -84,16 +86,16 @@ async def test_all_rows_return_and_new_ones_follow(
         await restored.aclose()
 
 
-async def test_older_schema_is_kept_and_a_newer_one_refused(url: str, clock: ManualClock, tmp_path: Path) -> None:
-    database = open_database(url)
-    await database.write(partial(run_migrations, to="0118_from_0117"))
-    await database.write(lambda c: c.exec_driver_sql("INSERT INTO installation VALUES (1, 'old')"))
-    await take_snapshot(url, file := tmp_path / "snapshot.db")
-    upgraded = await open_store(f"sqlite:///{file}", clock)
-    assert await upgraded.installation.get_or_create_owner("new") == "old"
-    await upgraded.aclose()
-
-    await database.write(lambda c: c.exec_driver_sql("UPDATE alembic_version SET version_num = '9999_from_0118'"))
-    await database.aclose()
-    with pytest.raises(InvalidConfig, match="does not know"):
+async def test_older_schema_is_kept_and_a_newer_one_refused(
+    store: SqlStore, url: str, clock: ManualClock, tmp_path: Path
+) -> None:
+    await store.installation.get_or_create_owner("old")
+    with add_migration(tmp_path, ADD_COLUMN) as newer:
+        await take_snapshot(url, file := tmp_path / "snapshot.db")
+        assert await read_revision(f"sqlite:///{file}") == HEAD_REVISION
+        for each in (f"sqlite:///{file}", url):
+            async with aclosing(await open_store(each, clock)) as upgraded:
+                assert await upgraded.installation.get_or_create_owner("new") == "old"
+            assert await read_revision(each) == newer
+    with pytest.raises(InvalidConfig, match="newer version"):
         await take_snapshot(url, tmp_path / "other.db")

@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import json
 import os
+import tarfile
 import tracemalloc
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -14,14 +15,19 @@ from shutil import copytree
 import pytest
 from typer.testing import CliRunner, Result
 
+from iarnet.config.settings import Settings
+from iarnet.data.backups.node_archive import NodeManifest, restore_archive
+from iarnet.errors import InvalidConfig
 from iarnet.models.move import Move, MovePlan
 from iarnet.models.task_files import FileSet
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.factory import open_store
+from iarnet.store.schema_upgrade import HEAD_REVISION
 from tests.contract.store.builders import GIT
 from tests.support.cli import app as program
 from tests.support.data.backups import damage_largest_pack, require_restic
 from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
+from tests.support.migrations import hash_directory, set_revision
 from tests.support.postgres import temporary_cluster
 from tests.support.stores import new_store
 from workers.adapters.identity import NodeIdentity
@@ -110,6 +116,26 @@ def test_restore_overwrites_nothing_and_leaves_nothing_after_a_failure(machine: 
     assert machine.call(new, "restore").exit_code == 0
     asyncio.run(require_restored(new))
     assert (machine.root / "old" / "secrets.key").read_bytes() == key == (new / "secrets.key").read_bytes()
+
+
+@pytest.mark.parametrize(
+    ("revision", "message"),
+    [("0165_from_0164", "pre-release"), ("9999", "newer"), (f"9999_from_{HEAD_REVISION}", "newer")],
+)
+async def test_backup_of_another_version_restores_nothing(tmp_path: Path, revision: str, message: str) -> None:
+    await create_node(tmp_path / "old")
+    for name in ("new", "work"):
+        (tmp_path / name).mkdir()
+    manifest = NodeManifest(node="one", owner="one-1", version="0.1.0", data_dir=tmp_path / "old", created_at=now())
+    (tmp_path / "old" / "manifest.json").write_text(manifest.model_dump_json())
+    set_revision(tmp_path / "old" / "iarnet.db", revision, "DELETE")
+    with tarfile.open(file := tmp_path / "work" / "node.tar", "w") as archive:
+        for name in ("manifest.json", "iarnet.db", "secrets.key"):
+            archive.add(tmp_path / "old" / name, name)
+    before = hash_directory(tmp_path / "new")
+    with pytest.raises(InvalidConfig, match=f"backup was written by a {message} version") as raised:
+        await restore_archive(Settings(data_dir=tmp_path / "new"), file, now)
+    assert ("--id" in raised.value.hint, hash_directory(tmp_path / "new")) == (True, before)
 
 
 def test_files_of_tasks_are_restored_and_missing_ones_reported(machine: Machine, tmp_path: Path) -> None:

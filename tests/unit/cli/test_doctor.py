@@ -232,7 +232,7 @@ def test_reports_data_directory_of_another_format(run_doctor, tmp_path):
     (tmp_path / "old").mkdir()
     (tmp_path / "old" / "node.lock").write_text("17")
     check = run_doctor(data_dir=str(tmp_path / "old"))["data directory"]
-    assert (check.state, "incompatible version" in check.message) == ("fail", True)
+    assert (check.state, "pre-release version" in check.message) == ("fail", True)
 
 
 @pytest.mark.parametrize(

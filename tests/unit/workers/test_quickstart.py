@@ -91,5 +91,6 @@ def test_old_data_directory_is_rejected_untouched(
         (state_dir / "data" / name).write_text("17")
 
     assert quickstart.main([command]) == 1
-    assert "move the directory aside" in capsys.readouterr().err
+    error = capsys.readouterr().err
+    assert ("pre-release version" in error, "mv .iarnet/data" in error, "--data-dir" in error) == (True, True, False)
     assert {path.name for path in state_dir.rglob("*")} == {"data", "node.lock", "address"}
