@@ -40,6 +40,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # A test runs the first release from its tag.
+          fetch-depth: 0
       - name: Prepare the container
         run: |
           apt-get update
