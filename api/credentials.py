@@ -103,7 +103,7 @@ async def select_scope(caller: SecretScope, stored: str, urls: tuple[str, ...]) 
         return None
     caller.audit.note_credential(stored, *scope.urls)
     await _require_unmounted(caller.context, stored, current)
-    return scope.model_copy(update={"is_exposed": False})
+    return scope
 
 
 def _build_git_scope(
@@ -138,7 +138,7 @@ def _is_unassigned(scope: CredentialScope | None) -> bool:
 
 async def _require_unmounted(context: ApiContext, stored: str, scope: CredentialScope | None) -> None:
     """Refuse to take a secret away from the workloads that use it, which could then not be restarted."""
-    if scope and not scope.is_exposed:
+    if scope:
         return
     project, name = split_secret_name(stored)
     users = await find_workload_references(context.store, stored, frozenset({project}))

@@ -48,13 +48,11 @@ class CredentialScope(Value):
     Attributes:
         urls: The URL prefixes that it may be sent to.
         chosen_by: Who chose `urls`, if that user may not manage credentials. A new value does not inherit them.
-        is_exposed: An application had this value before credentials had scopes, and keeps it.
     """
 
     purpose: CredentialPurpose
     urls: tuple[str, ...] = Field(default=(), examples=[["https://github.com/acme"]])
     chosen_by: str = ""
-    is_exposed: bool = False
 
     def allows(self, purpose: CredentialPurpose, url: str) -> bool:
         """Return whether the credential may be sent to a URL for a purpose."""

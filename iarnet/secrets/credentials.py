@@ -7,8 +7,7 @@ from iarnet.secrets.base import SecretStore, split_secret_name
 
 async def is_mountable(secrets: SecretStore, name: str) -> bool:
     """Return whether an instance, a build or a peer may get the value of a stored name."""
-    scope = await secrets.get_scope(name)
-    return scope is None or scope.is_exposed
+    return await secrets.get_scope(name) is None
 
 
 async def read_workload_secret(secrets: SecretStore, name: str) -> str:

@@ -4,7 +4,7 @@ import re
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 
-from iarnet.data.backups.manifests import find_git_credential, list_mounted_secrets, list_secret_references
+from iarnet.data.backups.manifests import find_git_credential, list_secret_references
 from iarnet.models.backup_manifest import BackupManifest
 from iarnet.models.credential import CredentialScope, get_server_url
 from iarnet.secrets.base import (
@@ -54,9 +54,7 @@ def map_credential_scopes(manifest: BackupManifest, names: Mapping[str, str]) ->
     if not (configuration and (name := find_git_credential(configuration))):
         return {}
     scope = manifest.credential_scope or CredentialScope(
-        purpose="git",
-        urls=(get_server_url(configuration.source.url),),
-        is_exposed=name in list_mounted_secrets(configuration, manifest.revision),
+        purpose="git", urls=(get_server_url(configuration.source.url),)
     )
     return {names[name]: scope}
 

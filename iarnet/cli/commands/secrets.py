@@ -85,5 +85,4 @@ def _describe(name: str, scope: schemas.CredentialScope | None) -> str:
     if scope["purpose"] == "unassigned":
         return f"{name} (credential; an administrator's first use sets its destination)"
     destinations = f" for {', '.join(scope['urls'])}" if scope["urls"] else ""
-    warning = "; an application has had it, so replace it" if scope["is_exposed"] else ""
-    return f"{name} ({scope['purpose']} credential{destinations}{warning})"
+    return f"{name} ({scope['purpose']} credential{destinations})"

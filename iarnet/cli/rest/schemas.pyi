@@ -1128,7 +1128,6 @@ class CredentialScope(TypedDict):
     purpose: Literal['unassigned', 'git', 'backup', 'backup-key', 'node']
     urls: NotRequired[list[str]]
     chosen_by: NotRequired[str]
-    is_exposed: NotRequired[bool]
 
 
 @final

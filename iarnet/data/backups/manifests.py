@@ -132,11 +132,7 @@ class ManifestWriter:
         }
         for name in list_secret_references(configuration, revision):
             scope = await self.secrets.get_scope(name)
-            if (
-                not scope
-                or scope.is_exposed
-                or (scope.purpose == "git" and name == find_git_credential(configuration))
-            ):
+            if not scope or (scope.purpose == "git" and name == find_git_credential(configuration)):
                 names.add(name)
         own = [
             name for name, owner in (await find_secret_projects(self.store, names)).items() if owner == app.project
@@ -151,12 +147,8 @@ class ManifestWriter:
 def list_secret_references(configuration: AppConfiguration, revision: RevisionInputs | None) -> set[str]:
     """Return the stored names of the secrets that the overrides and the Git source name."""
     credential = find_git_credential(configuration)
-    return list_mounted_secrets(configuration, revision) | ({credential} if credential else set())
-
-
-def list_mounted_secrets(configuration: AppConfiguration, revision: RevisionInputs | None) -> set[str]:
-    """Return the stored names of the secrets that the overrides name."""
-    return {*configuration.overrides.secrets.values(), *(revision.overrides.secrets.values() if revision else ())}
+    mounted = {*configuration.overrides.secrets.values(), *(revision.overrides.secrets.values() if revision else ())}
+    return mounted | ({credential} if credential else set())
 
 
 def find_git_credential(configuration: AppConfiguration) -> str | None:

@@ -12026,7 +12026,6 @@ export interface components {
          *     Attributes:
          *         urls: The URL prefixes that it may be sent to.
          *         chosen_by: Who chose `urls`, if that user may not manage credentials. A new value does not inherit them.
-         *         is_exposed: An application had this value before credentials had scopes, and keeps it.
          */
         CredentialScope: {
             /**
@@ -12047,11 +12046,6 @@ export interface components {
              * @default
              */
             chosen_by: string;
-            /**
-             * Is Exposed
-             * @default false
-             */
-            is_exposed: boolean;
         };
         /**
          * DeclaredResources
