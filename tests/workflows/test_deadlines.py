@@ -59,6 +59,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/data/backups/targets.py", "_require_reachable"): "runs inside a timeout block",
     ("iarnet/analysis/service/grpc_client.py", "_call"): "the RPC uses `analysis.timeout_s`",
     ("iarnet/traffic/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
+    ("iarnet/data/resource_types/builtin/iarnet_member/relay.py", "_serve"): "loopback; Patroni limits its calls",
     ("iarnet/traffic/gateway/tunnels/relays.py", "_accepts_connections"): "runs inside a timeout block",
     ("iarnet/data/resources/probes.py", "_shake_hands"): "runs inside a timeout block",
     ("iarnet/traffic/gateway/tunnels/relays.py", "_has_key"): "runs inside a timeout block",
