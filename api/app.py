@@ -294,7 +294,6 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 public_paths=list_public_paths(routes),
                 allowed_hosts=context.allowed_hosts,
             ),
-            Middleware(ClientVersionMiddleware),
             Middleware(StreamRevocationMiddleware),
             Middleware(
                 BodyLimitMiddleware,
@@ -302,6 +301,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 route_limits=volume_files.BODY_LIMITS | openai.BODY_LIMITS,
             ),
             Middleware(ForwardingMiddleware, routes=routes),
+            Middleware(ClientVersionMiddleware, routes=routes),
             Middleware(IdempotencyMiddleware, routes=routes),
         ],
     )

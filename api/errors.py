@@ -11,8 +11,10 @@ from fastapi import FastAPI, Request
 from fastapi.exceptions import RequestValidationError
 from fastapi.responses import JSONResponse
 from pydantic import Field
+from starlette.datastructures import Headers
 from starlette.exceptions import HTTPException
 from starlette.routing import Match
+from starlette.types import Scope
 from temporalio.client import WorkflowFailureError, WorkflowUpdateFailedError
 from temporalio.exceptions import (
     ApplicationError,
@@ -23,6 +25,7 @@ from temporalio.exceptions import (
 from temporalio.service import RPCError, RPCStatusCode
 
 from api.schemas.requests import OverrideKey, SecretName, VariableName
+from iarnet import __version__
 from iarnet.errors import (
     Cancelled,
     Forbidden,
@@ -33,12 +36,14 @@ from iarnet.errors import (
     NotFound,
     PayloadTooLarge,
     PrerequisiteMissing,
+    ProtocolMismatch,
     StoreUnavailable,
     TooManyRequests,
     Unauthorized,
     error_from_details,
 )
 from iarnet.models.base import ComponentName, Value
+from iarnet.versions import create_older_node_error, parse_version, read_client_version
 
 log = structlog.get_logger("api")
 
@@ -52,6 +57,8 @@ _UNAVAILABLE_STATUSES = {
     RPCStatusCode.PERMISSION_DENIED,
 }
 _BROKEN_STATUSES = {RPCStatusCode.INTERNAL, RPCStatusCode.DATA_LOSS, RPCStatusCode.UNKNOWN}
+
+_UNKNOWN_INPUTS = {"extra_forbidden": "the field", "literal_error": "the given value of"}
 
 _NO_NAMESPACE = re.compile(r"Namespace \S+ is not found")
 
@@ -147,6 +154,14 @@ def problem_response(error: IarnetError, headers: dict[str, str] | None = None) 
     return JSONResponse(content, problem.status, media_type="application/problem+json", headers=all_headers)
 
 
+def explain_unsupported(scope: Scope, missing: str) -> ProtocolMismatch | None:
+    """Return the error for a request with something that this node lacks, or None unless a newer CLI sent it."""
+    client = read_client_version(Headers(scope=scope).get("user-agent", ""))
+    if parse_version(client) <= parse_version(__version__):
+        return None
+    return create_older_node_error(_printable(missing), client=client, node=__version__)
+
+
 def log_internal_error(error: BaseException) -> Incident:
     """Log an unexpected error and return an `Incident` that reveals only its ID.
 
@@ -214,6 +229,9 @@ async def _handle_validation_error(request: Request, error: Exception) -> JSONRe
     for problem in error.errors():
         by_field.setdefault(_locate_field(problem, error.body), []).append(problem)
     where, problems = next(iter(by_field.items()))
+    unknown = _UNKNOWN_INPUTS.get(problems[0]["type"])
+    if unknown and (mismatch := explain_unsupported(request.scope, f"{unknown} `{where.partition('.')[2]}`")):
+        return problem_response(mismatch)
     rest = len(by_field) - 1
     # A field has one problem for each member of its union type.
     what = ", or ".join(dict.fromkeys(map(_describe_problem, problems)))
@@ -246,6 +264,9 @@ def _describe_problem(problem: Any) -> str:
 async def _handle_http_error(request: Request, error: Exception) -> JSONResponse:
     assert isinstance(error, HTTPException)
     path = _printable(request.url.path)
+    is_unknown = error.status_code in (404, 405)
+    if is_unknown and (mismatch := explain_unsupported(request.scope, f"the operation {request.method} {path}")):
+        return problem_response(mismatch)
     if error.status_code == 404:
         return problem_response(NotFound(f"Path {path} not found.", hint="See /docs for the available paths."))
     if error.status_code == 405:

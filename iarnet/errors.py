@@ -264,7 +264,7 @@ class MembershipRevoked(Conflict):
 
 
 class ProtocolMismatch(Conflict):
-    """Two nodes speak different versions of the network protocol."""
+    """Two nodes, or the CLI and a node, have versions that cannot work together for this operation."""
 
 
 class SpecMismatch(Conflict):

@@ -37,9 +37,17 @@ from iarnet.models.forwarded_requests import (
 )
 from iarnet.models.workload import is_task_app
 from iarnet.network.base import PeerStream
+from iarnet.versions import VERSION_HEADER
 
 _REQUEST_HEADERS = ("accept", "content-type", "idempotency-key", "last-event-id", "user-agent")
-_RESPONSE_HEADERS = ("cache-control", "content-type", "idempotent-replayed", "retry-after", "x-accel-buffering")
+_RESPONSE_HEADERS = (
+    "cache-control",
+    "content-type",
+    "idempotent-replayed",
+    "retry-after",
+    "x-accel-buffering",
+    VERSION_HEADER,
+)
 # The response gets the console's origin, so another node must not be able to make it a page or a script.
 _MEDIA_TYPES = ("application/json", "application/problem+json", "text/event-stream", "text/plain")
 _SECRET_OPERATIONS = ("enablePush", "parseEnvFile")
@@ -123,7 +131,8 @@ async def serve_forwarded_request(
 def _admit(principal: ForwardedPrincipal, target: AppRoute | None) -> None:
     if target is None:
         message = f"{principal.controller} accepts only requests about its applications from other nodes."
-        raise Forbidden(message, where="path", hint=f"Run the command on {principal.controller}.")
+        hint = f"Run the command on {principal.controller}, or upgrade it if it is older than {principal.node}."
+        raise Forbidden(message, where="path", hint=hint)
     if target.route.operation_id in _SECRET_OPERATIONS:
         raise _create_secret_error(target.app, principal.controller)
 

@@ -10,6 +10,7 @@ from typing import Any
 import grpc
 
 from api.errors import to_iarnet_error
+from iarnet import __version__
 from iarnet.errors import Forbidden, IarnetError, InvalidInput, ProviderError
 from iarnet.models.network import Member
 from iarnet.network.base import (
@@ -20,6 +21,9 @@ from iarnet.network.base import (
     PeerMethods,
     PeerStream,
     StreamHandler,
+)
+from iarnet.network.compatibility import (
+    VERSION_HINT,
 )
 from iarnet.network.transport.link import STREAM_ERRORS
 from iarnet.network.transport.listener import admit_caller
@@ -100,8 +104,9 @@ class CallDispatcher:
         for registry in self._registries:
             if name in registry.calls:
                 return registry.calls[name]
-        message = f"The node {self._credentials.member.name} does not offer the method {name[:100]!r}."
-        raise InvalidInput(message, where="method", hint="Install the same release of IARNet on both nodes.")
+        node = self._credentials.member.name
+        message = f"The node {node} does not offer the method {name[:100]!r}. It runs IARNet {__version__}."
+        raise InvalidInput(message, where="method", hint=VERSION_HINT)
 
     def _find_stream(self, name: str) -> PeerMethod[StreamHandler]:
         for registry in self._registries:

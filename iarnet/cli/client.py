@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any, NoReturn
 from urllib.parse import quote, urlencode, urlsplit
 
 import httpx
@@ -16,6 +16,7 @@ import httpx
 from iarnet import __version__
 from iarnet.cli.rest.routes import Routes
 from iarnet.errors import IarnetError, InvalidInput, NodeUnreachable, error_from_details
+from iarnet.versions import USER_AGENT, VERSION_HEADER, create_older_node_error, parse_version
 
 if TYPE_CHECKING:
     from websockets.sync.client import ClientConnection
@@ -31,6 +32,8 @@ _STREAM_TIMEOUT_S = 45.0
 _UPLOAD_TIMEOUT_S = 900.0
 # After a longer `Retry-After`, or more waits, the command fails and says when to retry.
 _MAX_RETRY_AFTER_S, _MAX_RETRIES = 60, 3
+
+_ObjectHook = Callable[[dict[str, Any]], object]
 
 
 @dataclass(frozen=True)
@@ -122,7 +125,7 @@ class ApiClient(Routes):
 
     def _follow(self, path: tuple[str, ...], query: dict[str, Any]) -> Iterator[object]:
         with self._stream("GET", path, query, _STREAM_TIMEOUT_S) as response:
-            yield from _parse_events(response.iter_lines())
+            yield from _parse_events(response.iter_lines(), _select_object_hook(response))
 
     @contextmanager
     def _stream(
@@ -212,7 +215,7 @@ class ApiClient(Routes):
     def _client(self, read_s: float) -> httpx.Client:
         return httpx.Client(
             base_url=self.address,
-            headers={"User-Agent": f"iarnet-cli/{__version__}"},
+            headers={"User-Agent": USER_AGENT},
             timeout=httpx.Timeout(read_s, connect=_CONNECT_TIMEOUT_S),
             trust_env=not self.is_local,
             verify=_ssl_context(self.ca_file) if self.address.startswith("https") else False,
@@ -289,7 +292,7 @@ def error_from_problem_details(data: dict[str, Any]) -> IarnetError:
 
 def _decode_json(response: httpx.Response) -> object:
     try:
-        return response.json()
+        return response.json(object_hook=_select_object_hook(response))
     except ValueError as error:
         hint = "Check --server."
         raise InvalidInput(
@@ -297,7 +300,20 @@ def _decode_json(response: httpx.Response) -> object:
         ) from error
 
 
-def _parse_events(lines: Iterator[str]) -> Iterator[object]:
+def _select_object_hook(response: httpx.Response) -> _ObjectHook | None:
+    """Return the type of a response's JSON objects if the node is older than this client."""
+    node = parse_version(response.headers.get(VERSION_HEADER, ""))
+    if not node or node >= parse_version(__version__):
+        return None
+
+    class OlderObject(dict[str, Any]):
+        def __missing__(self, key: str) -> NoReturn:
+            raise create_older_node_error(f"the field `{key}`", client=__version__, node=".".join(map(str, node)))
+
+    return OlderObject
+
+
+def _parse_events(lines: Iterator[str], object_hook: _ObjectHook | None) -> Iterator[object]:
     name, data = "message", ""
     for line in lines:
         key, _, value = line.partition(":")
@@ -309,5 +325,5 @@ def _parse_events(lines: Iterator[str]) -> Iterator[object]:
         elif not line and data:
             if name == "error":
                 raise error_from_problem_details(json.loads(data))
-            yield {"event": name, "data": json.loads(data)}
+            yield {"event": name, "data": json.loads(data, object_hook=object_hook)}
             name, data = "message", ""

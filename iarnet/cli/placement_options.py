@@ -48,8 +48,10 @@ def parse_attributes(texts: list[str] | None, current: schemas.ProviderAttribute
     kept = {key: value for key, value in (current or {}).items() if key not in given}
     changed = {key: text.split(",") if key == "datasets" else text for key, text in given.items() if text}
     try:
-        return ProviderAttributes.model_validate(kept | changed).model_dump(mode="json", exclude_defaults=True)
+        known = ProviderAttributes.model_validate(kept | changed, extra="ignore")
     except ValidationError as error:
         first = error.errors()[0]
         message = ": ".join([*map(str, first["loc"][:1]), first["msg"].removeprefix("Value error, ")])
         raise InvalidInput(f"{message}.", where="--attribute", hint="Correct the value.") from None
+    of_newer_node = {key: value for key, value in kept.items() if key not in ProviderAttributes.model_fields}
+    return of_newer_node | known.model_dump(mode="json", exclude_defaults=True)

@@ -6,7 +6,7 @@ from typing import Protocol
 
 from pydantic import ValidationError
 
-from iarnet.errors import Forbidden, IarnetError, InvalidInput, NodeUnreachable, PayloadTooLarge, ProviderError
+from iarnet.errors import Forbidden, IarnetError, NodeUnreachable, PayloadTooLarge, ProviderError
 from iarnet.federation.adoption.records import open_record
 from iarnet.federation.sharing.controllers import ControlTable
 from iarnet.models.app import App
@@ -21,6 +21,11 @@ from iarnet.models.forwarded_requests import (
 )
 from iarnet.models.network import LIVE_STATUSES, Member, Peer
 from iarnet.network.base import PeerCalls, PeerMethods, PeerStream, SealingCredentials
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+    encode_request,
+    parse_request,
+)
 
 _MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
@@ -87,10 +92,10 @@ class ApiForwarding:
         name = claim.controller_name
         if self.is_lost(claim):
             raise create_lost_error(claim)
-        payload = request.model_dump_json().encode()
+        payload = encode_request(request)
         async with self._calls.open_stream(claim.controller_id, FORWARD_REQUEST, payload) as stream:
             try:
-                start = ResponseStart.model_validate_json(await stream.receive() or b"")
+                start = ResponseStart.model_validate_json(await stream.receive() or b"", extra="ignore")
             except ValidationError:
                 raise create_malformed_error(name) from None
             yield start, stream
@@ -106,11 +111,7 @@ class ApiForwarding:
             raise Forbidden(message, where=caller.name, hint=f"Run the command on {self._node}, or on an admin node.")
         if self.handler is None:
             raise NodeUnreachable(f"{self._node} is starting.", where=self._node, hint="Retry in a few seconds.")
-        try:
-            request = ForwardedRequest.model_validate_json(payload)
-        except ValidationError:
-            hint = "Install the same release of IARNet on both nodes."
-            raise InvalidInput("The forwarded request is malformed.", where="payload", hint=hint) from None
+        request = parse_request(ForwardedRequest, payload, "The forwarded request")
         is_trusted = self._host.is_trusted_with_secrets(caller.id, caller.name)
         principal = ForwardedPrincipal(
             name=f"{request.user} via {caller.name}",
@@ -144,5 +145,4 @@ def create_lost_error(claim: ControlClaim) -> NodeUnreachable:
 
 def create_malformed_error(controller: str) -> ProviderError:
     """Return the error for a response that this node cannot pass on."""
-    hint = "Install the same release of IARNet on both nodes."
-    return ProviderError(f"The response of {controller} is malformed.", where=controller, hint=hint)
+    return ProviderError(f"The response of {controller} is malformed.", where=controller, hint=VERSION_HINT)

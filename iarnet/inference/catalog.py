@@ -13,6 +13,9 @@ from iarnet.inference.router import MemberDirectory
 from iarnet.models.inference import ModelReplica, ReplicaStatus, describe_distrust
 from iarnet.models.network import LIVE_STATUSES, Member, Peer
 from iarnet.network.base import PeerCalls, PeerMethods
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+)
 
 _METHOD = "inference.list_replicas"
 _CALL_TIMEOUT_S = 2.0
@@ -63,11 +66,12 @@ class ModelCatalog:
         if status != "ready":
             return _describe_advertised(peer, status, message)
         try:
-            listed = _REPLICAS.validate_json(await self.calls.call(peer.info.id, _METHOD, timeout_s=_CALL_TIMEOUT_S))
+            reply = await self.calls.call(peer.info.id, _METHOD, timeout_s=_CALL_TIMEOUT_S)
+            listed = _REPLICAS.validate_json(reply, extra="ignore")
         except IarnetError as error:
             return _describe_advertised(peer, "unreachable", f"{error.message} {error.hint}".strip())
         except ValidationError:
-            message = f"Node {peer.info.name} sent an invalid list. Run the same version on both nodes."
+            message = f"Node {peer.info.name} sent an invalid list. {VERSION_HINT}"
             return _describe_advertised(peer, "unreachable", message)
         # Requests are routed by gossip, so a model that it lacks cannot be called.
         return [_sanitize(each, peer.info.name) for each in listed if each.model in peer.info.supported_models]

@@ -16,6 +16,7 @@ from iarnet.models.base import Value
 from iarnet.models.inference import InferenceRoute
 from iarnet.models.network import NodeInfo
 from iarnet.network.base import MAX_MESSAGE_BYTES, PeerCalls, PeerStream
+from iarnet.network.compatibility import VERSION_HINT
 
 CALL_MODEL = "model.call"
 _MAX_RETRY_AFTER_S = 86_400
@@ -45,10 +46,9 @@ async def send_to_owner(
         owner.id, CALL_MODEL, b"%s\n%s" % (request.route.encode(), request.encoded)
     ) as stream:
         try:
-            header = ResponseHeader.model_validate_json(await stream.receive() or b"")
+            header = ResponseHeader.model_validate_json(await stream.receive() or b"", extra="ignore")
         except ValidationError:
-            hint = "Install the same release of IARNet on both nodes."
-            raise ServiceError("It sent a malformed response.", where=owner.name, hint=hint) from None
+            raise ServiceError("It sent a malformed response.", where=owner.name, hint=VERSION_HINT) from None
         if header.retry_after_s:
             try:
                 await stream.receive()
@@ -65,7 +65,7 @@ def parse_payload(payload: bytes) -> ModelRequest:
     for route in get_args(InferenceRoute):
         if route.encode() == name:
             return parse_request(route, body)
-    raise InvalidInput("The route is unknown.", where="route", hint="Install the same release on both nodes.")
+    raise InvalidInput("The route is unknown.", where="route", hint=VERSION_HINT)
 
 
 async def respond_to_member(

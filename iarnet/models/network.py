@@ -10,9 +10,6 @@ from iarnet.models.provider import ProviderCapabilities, ProviderStatus
 from iarnet.models.resources import Resources
 from iarnet.models.scheduler import ProviderAttributes
 
-PROTOCOL_VERSION = 1
-"""Version of the protocol between members. Nodes with different versions refuse each other's connections."""
-
 MAX_ADVERTISED_PROVIDERS = 64
 
 KEY_ID_LENGTH = 16

@@ -1,7 +1,10 @@
 """The wire format of gossip (`proto/gossip.proto`), and the signing and verification of its statements."""
 
 import hashlib
+import json
 from collections.abc import Iterable
+from functools import reduce
+from operator import getitem
 from typing import NamedTuple
 
 from google.protobuf.message import DecodeError
@@ -252,8 +255,7 @@ def _decode_signed(encoded: bytes, max_bytes: int) -> pb.Signed:
 
 def _decode_info(encoded: bytes) -> NodeInfo:
     try:
-        # Ignoring unknown fields lets a later release add some.
-        info = NodeInfo.model_validate_json(encoded, extra="ignore")
+        info = _parse_info(encoded)
     except ValidationError as error:
         raise _malformed_error(f"a node's description is invalid ({error.errors()[0]['type']})") from None
     # A value that a database cannot store would block the writes of all peers.
@@ -262,6 +264,26 @@ def _decode_info(encoded: bytes) -> NodeInfo:
     if has_nul or any(value >= 2**63 for amount in amounts for value in vars(amount).values()):
         raise _malformed_error("a node's description has a NUL character or a number that is too large")
     return info
+
+
+def _parse_info(encoded: bytes) -> NodeInfo:
+    """Parse the part of a description that this release understands. Raises `ValidationError`.
+
+    Unknown fields are ignored. An unknown choice removes the innermost list item that has it: one kind of workload, a
+    device, or at most a provider.
+    """
+    try:
+        return NodeInfo.model_validate_json(encoded, extra="ignore")
+    except ValidationError as error:
+        paths = [each["loc"] for each in error.errors() if each["type"] == "literal_error"]
+        ends = [max((n for n, part in enumerate(path, 1) if isinstance(part, int)), default=0) for path in paths]
+        if not paths or not all(ends):
+            raise
+    document = json.loads(encoded)
+    # From the last to the first, so that a removal does not shift the items that are still to be removed.
+    for *parents, index in sorted({path[:end] for path, end in zip(paths, ends, strict=True)}, reverse=True):
+        del reduce(getitem, parents, document)[index]
+    return NodeInfo.model_validate_json(json.dumps(document), extra="ignore")
 
 
 def _encode_stamps(stamps: Iterable[Stamp]) -> pb.Stamps:

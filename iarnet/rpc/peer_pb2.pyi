@@ -197,14 +197,16 @@ class Frame(_message.Message):
     def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., message: _Optional[bytes] = ..., compressed_message: _Optional[bytes] = ..., close: _Optional[str] = ..., callback: _Optional[bytes] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("protocol_version", "nonce", "time")
+    __slots__ = ("protocol_version", "nonce", "time", "min_protocol_version")
     PROTOCOL_VERSION_FIELD_NUMBER: _ClassVar[int]
     NONCE_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
+    MIN_PROTOCOL_VERSION_FIELD_NUMBER: _ClassVar[int]
     protocol_version: int
     nonce: bytes
     time: int
-    def __init__(self, protocol_version: _Optional[int] = ..., nonce: _Optional[bytes] = ..., time: _Optional[int] = ...) -> None: ...
+    min_protocol_version: int
+    def __init__(self, protocol_version: _Optional[int] = ..., nonce: _Optional[bytes] = ..., time: _Optional[int] = ..., min_protocol_version: _Optional[int] = ...) -> None: ...
 
 class Welcome(_message.Message):
     __slots__ = ("protocol_version", "certificate", "signature")

@@ -3,7 +3,8 @@
 import re
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from functools import partial
+from typing import Any, Literal, TypeVar
 
 from pydantic import ValidationError
 
@@ -15,17 +16,21 @@ from iarnet.models.resources import MIB, Resources
 
 _MAX_COMPONENTS, _MAX_EDGES, _MAX_EVIDENCE, _MAX_WARNINGS = 200, 10_000, 5_000, 500
 _HINT = "See docs/schemas/analysis.schema.json for the analysis format."
+_Extra = Literal["forbid", "ignore"]
 T = TypeVar("T")
 
 
-def parse_analysis(document: Mapping[str, Any]) -> Analysis:
-    """Parse analysis JSON. Raises `InvalidInput` with the path of the first invalid field."""
+def parse_analysis(document: Mapping[str, Any], *, extra: _Extra = "forbid") -> Analysis:
+    """Parse analysis JSON. Raises `InvalidInput` with the path of the first invalid field.
+
+    `extra` says how to treat unknown fields.
+    """
     return Analysis(
         tree=str(document.get("tree", "")),
-        components=_parse_list(document, "components", _parse_component),
-        edges=_parse_list(document.get("dag", {}), "edges", Edge.model_validate),
-        evidence=_parse_list(document, "evidence", Evidence.model_validate),
-        warnings=_parse_list(document, "warnings", AnalysisWarning.model_validate),
+        components=_parse_list(document, "components", partial(_parse_component, extra=extra)),
+        edges=_parse_list(document.get("dag", {}), "edges", partial(Edge.model_validate, extra=extra)),
+        evidence=_parse_list(document, "evidence", partial(Evidence.model_validate, extra=extra)),
+        warnings=_parse_list(document, "warnings", partial(AnalysisWarning.model_validate, extra=extra)),
     )
 
 
@@ -100,12 +105,12 @@ def _parse_list(document: Mapping[str, Any], name: str, parse: Callable[[Any], T
     return tuple(parsed)
 
 
-def _parse_component(raw: Mapping[str, Any]) -> Component:
+def _parse_component(raw: Mapping[str, Any], extra: _Extra) -> Component:
     fields = {name: value for name, value in raw.items() if name not in ("id", "type", "requirements")}
     fields |= {"name": raw["id"], "kind": raw["type"]}
     if "requirements" in raw:
         fields["resources"] = _parse_resources(raw["requirements"])
-    return Component.model_validate(fields)
+    return Component.model_validate(fields, extra=extra)
 
 
 def _parse_resources(raw: Mapping[str, Any]) -> Resources:

@@ -80,7 +80,7 @@ def _analyze_app(session: CliSession, app: str, variables: VariableFields) -> An
     try:
         result = follow_run(session, session.client.post("apps", app, "analyze", body=variables)).end["result"]
         digest = result["variables_digest"] if result and "variables_digest" in result else None
-        return parse_analysis(session.client.get("apps", app, "analysis", variables_digest=digest))
+        return parse_analysis(session.client.get("apps", app, "analysis", variables_digest=digest), extra="ignore")
     except NotFound as error:
         if (session.cwd / app).is_dir():
             hint = f"To analyze the local directory, use ./{app}."
@@ -97,7 +97,9 @@ def _analyze_repository(session: CliSession, git: GitSource, variables: Variable
             raise
         session.output.print_note("No node is running; fetching and analyzing locally.")
         return asyncio.run(_fetch_and_analyze(session, git, variables, allow_file=False))
-    return parse_analysis(node.post("analyses", body=git.model_dump() | variables, within_s=_ANALYSIS_TIMEOUT_S))
+    return parse_analysis(
+        node.post("analyses", body=git.model_dump() | variables, within_s=_ANALYSIS_TIMEOUT_S), extra="ignore"
+    )
 
 
 async def _analyze_directory(

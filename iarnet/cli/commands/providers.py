@@ -247,7 +247,7 @@ def _row(document: schemas.ProviderState) -> tuple[object, ...]:
     from iarnet.models.provider import ProviderState
     from iarnet.scheduling.placement.capacity import free_resources
 
-    state = ProviderState.model_validate(document)
+    state = ProviderState.model_validate(document, extra="ignore")
     info, reserved, free = state.info, state.reserved, free_resources(state)
     host = f"{info.host}:{info.port}" if info.port else info.host
     capacity = (

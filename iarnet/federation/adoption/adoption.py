@@ -45,6 +45,9 @@ from iarnet.models.project import DEFAULT_PROJECT, PROJECT_NAME_PATTERN
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import ProviderLimits
 from iarnet.network.base import SealingCredentials
+from iarnet.network.compatibility import (
+    encode_request,
+)
 from iarnet.planning.model_availability import select_unavailable_models
 from iarnet.providers.peer.candidates import describe_adopted_provider
 
@@ -383,13 +386,13 @@ class AdoptionService:
 
     async def _collect_records(self, credentials: SealingCredentials, query: RecordQuery) -> list[ControlRecord]:
         """Return the newest authentic record of each application. A member that fails or lies is ignored."""
-        slots, payload = asyncio.Semaphore(_MAX_CONCURRENT_CALLS), query.model_dump_json().encode()
+        slots, payload = asyncio.Semaphore(_MAX_CONCURRENT_CALLS), encode_request(query)
 
         async def ask(node_id: str) -> tuple[ControlRecord, ...]:
             with suppress(IarnetError, ValidationError):
                 async with slots:
                     reply = await self._context.calls.call(node_id, LIST_RECORDS, payload, timeout_s=_CALL_TIMEOUT_S)
-                return RecordList.model_validate_json(reply).records
+                return RecordList.model_validate_json(reply, extra="ignore").records
             return ()
 
         members = [peer.info.id for peer in self._context.host.list_peers() if peer.status == "alive"]

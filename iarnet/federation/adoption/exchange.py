@@ -10,7 +10,7 @@ from typing import NamedTuple
 import structlog
 from pydantic import ValidationError
 
-from iarnet.errors import AlreadyExists, Forbidden, IarnetError, InvalidInput, NotFound
+from iarnet.errors import AlreadyExists, Forbidden, IarnetError, NotFound
 from iarnet.federation.adoption.app_state import find_upload, pack_upload, read_app_state, read_credentials
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.domains import read_certificates
@@ -31,6 +31,10 @@ from iarnet.models.control import (
 )
 from iarnet.models.network import Member
 from iarnet.network.base import PeerMethods, SealingCredentials
+from iarnet.network.compatibility import (
+    encode_request,
+    parse_request,
+)
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.runtime.local_health import loop_time
@@ -88,10 +92,7 @@ class RecordExchange:
 
     async def answer_exchange(self, member: Member, _: str, payload: bytes) -> bytes:
         """Accept a controller's `ControlRecord` unless this node has a newer one. Return an `ExchangeResponse`."""
-        try:
-            record = ControlRecord.model_validate_json(payload)
-        except ValidationError:
-            raise _malformed_error() from None
+        record = parse_request(ControlRecord, payload, "The control record")
         claim = record.claim
         if claim.controller_id != member.id:
             raise Forbidden("Only a controller may send its record.", where=claim.app, hint="Check the caller.")
@@ -107,10 +108,7 @@ class RecordExchange:
         if not member.admin:
             message = f"Node {member.name} is not an admin node, so it cannot list control records."
             raise Forbidden(message, where=member.name, hint="Run `iarnet apps adopt` on an admin node.")
-        try:
-            query = RecordQuery.model_validate_json(payload)
-        except ValidationError:
-            raise _malformed_error() from None
+        query = parse_request(RecordQuery, payload, "The request for control records")
         records = [each.record for each in self._context.table.list_entries() if query.app in (None, each.claim.app)]
         if query.origin_id:
             records = [record for record in records if record.claim.key == (query.origin_id, query.app)]
@@ -405,9 +403,9 @@ class RecordExchange:
         record = entry.record if node_id in entry.holders else entry.record.omit_state()
         try:
             async with self._slots:
-                payload = record.model_dump_json().encode()
+                payload = encode_request(record)
                 reply = await self._context.calls.call(node_id, EXCHANGE_RECORD, payload, timeout_s=_CALL_TIMEOUT_S)
-            response = ExchangeResponse.model_validate_json(reply)
+            response = ExchangeResponse.model_validate_json(reply, extra="ignore")
             if response.newer and response.newer.claim.key == claim.key:
                 await self.accept(response.newer)
             elif claim.is_adopted and response.provider_ids:
@@ -491,8 +489,3 @@ def _create_claim(app: App, member: Member) -> ControlClaim:
 def _omit_load(state: AppState) -> AppState:
     """Return the state without the providers' measurements, which change all the time."""
     return state.model_copy(update={"providers": tuple(each.state.info for each in state.providers)})
-
-
-def _malformed_error() -> InvalidInput:
-    hint = "Run the same version of IARNet on both nodes."
-    return InvalidInput("The request for control records is malformed.", where="payload", hint=hint)

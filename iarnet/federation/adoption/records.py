@@ -7,6 +7,11 @@ from base64 import b64decode, b64encode
 from iarnet.errors import Forbidden, InvalidInput, PayloadTooLarge, Unauthorized
 from iarnet.models.control import MAX_SEALED_CHARS, AppState, ControlClaim, ControlRecord
 from iarnet.network.base import SealingCredentials
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+    encode_request,
+    parse_request,
+)
 from iarnet.planning.desired_state import find_promoted_image_app
 
 _MAX_STATE_BYTES = 32 * 1024 * 1024
@@ -17,7 +22,7 @@ def sign_record(credentials: SealingCredentials, claim: ControlClaim, state: App
     """Seal the state for the admin nodes, and sign the claim with its digest. Raises `PayloadTooLarge`."""
     sealed = ""
     if state:
-        data = zlib.compress(state.model_dump_json(exclude_defaults=True).encode())
+        data = zlib.compress(encode_request(state))
         sealed = b64encode(credentials.seal(data, _derive_context(claim))).decode()
     if len(sealed) > MAX_SEALED_CHARS:
         message = f"The state of {claim.app} is too large to be kept by its owners, so it cannot be adopted."
@@ -71,15 +76,15 @@ def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppSt
     Raises:
         Forbidden: This node is not an admin node.
         Unauthorized: The state was sealed for another claim.
-        InvalidInput: The state is malformed, describes another application, or builds another's image.
+        InvalidInput: The state is malformed or too new, describes another application, or builds another's image.
     """
     app = record.claim.app
     try:
         data = credentials.unseal(b64decode(record.sealed_state), _derive_context(record.claim))
-        state = AppState.model_validate_json(zlib.decompressobj().decompress(data, _MAX_STATE_BYTES))
+        document = zlib.decompressobj().decompress(data, _MAX_STATE_BYTES)
     except (ValueError, zlib.error):
-        hint = "Run the same version of IARNet as the lost controller."
-        raise InvalidInput(f"The recorded state of {app} is malformed.", where=app, hint=hint) from None
+        raise InvalidInput(f"The recorded state of {app} is malformed.", where=app, hint=VERSION_HINT) from None
+    state = parse_request(AppState, document, f"The recorded state of {app}")
     instances = (part for each in state.instances for part in (each.spec, each.instance))
     parts = (state.revision, *state.sources, *instances, *state.volumes, *state.services, *state.endpoints)
     if {state.app.name, (state.resource or state.app).name, *(part.app for part in parts)} != {app}:

@@ -11,7 +11,7 @@ from functools import partial
 
 from pydantic import ValidationError
 
-from iarnet.errors import Conflict, IarnetError, InvalidInput
+from iarnet.errors import Conflict, IarnetError
 from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
@@ -20,6 +20,10 @@ from iarnet.models.app import AppEvent
 from iarnet.models.control import ASK_WITNESS, ControlClaim, ControlEntry, Replacement, WitnessQuery, WitnessReply
 from iarnet.models.network import LIVE_STATUSES, Member, NodeInfo, Peer
 from iarnet.network.base import PeerMethods
+from iarnet.network.compatibility import (
+    encode_request,
+    parse_request,
+)
 from iarnet.runtime.controllers import Controller, KeyedPass
 from iarnet.runtime.local_health import loop_time
 
@@ -62,11 +66,7 @@ class StandbyService:
 
     async def answer(self, member: Member, _: str, payload: bytes) -> bytes:
         """Answer a `WitnessQuery` with a `WitnessReply`. Adoptions are sent to every member, so none is a secret."""
-        try:
-            query = WitnessQuery.model_validate_json(payload)
-        except ValidationError:
-            hint = "Run the same version of IARNet on both nodes."
-            raise InvalidInput("The question to a witness is malformed.", where="payload", hint=hint) from None
+        query = parse_request(WitnessQuery, payload, "The question to a witness")
         entry = self._context.table.find((query.origin_id, query.app))
         is_from_controller = entry is not None and entry.claim.controller_id == member.id
         refusal, models = _NO_RECORD, list[str]()
@@ -312,9 +312,9 @@ class StandbyService:
 
         async def ask(id: str) -> tuple[str, WitnessReply | None]:
             try:
-                payload = query.model_dump_json().encode()
+                payload = encode_request(query)
                 reply = await self._context.calls.call(id, ASK_WITNESS, payload, timeout_s=timeout_s)
-                return id, WitnessReply.model_validate_json(reply)
+                return id, WitnessReply.model_validate_json(reply, extra="ignore")
             except (IarnetError, ValidationError):
                 return id, None
 

@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeVar
 import structlog
 from pydantic import BaseModel, ValidationError
 
-from iarnet.errors import Forbidden, IarnetError, InvalidInput, PayloadTooLarge
+from iarnet.errors import Forbidden, IarnetError, PayloadTooLarge
 from iarnet.federation.groups import records
 from iarnet.federation.groups.base import GroupHost, GroupTiming
 from iarnet.federation.groups.table import GroupTable
@@ -30,6 +30,11 @@ from iarnet.models.group import (
 )
 from iarnet.models.network import LIVE_STATUSES, Member, PeerStatus
 from iarnet.network.base import NodeCredentials, PeerCalls
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+    encode_request,
+    parse_request,
+)
 from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue.group_queue import order_heads
@@ -261,21 +266,18 @@ class GroupExchange:
             self._table.changed.set()
 
     async def _call(self, node_id: str, update: GroupUpdate) -> GroupReply:
-        payload = update.model_dump_json().encode()
-        return parse_message(
-            GroupReply, await self._calls.call(node_id, UPDATE_GROUP, payload, timeout_s=CALL_TIMEOUT_S)
-        )
+        reply = await self._calls.call(node_id, UPDATE_GROUP, encode_request(update), timeout_s=CALL_TIMEOUT_S)
+        return parse_message(GroupReply, reply, is_reply=True)
 
 
-def parse_message(kind: type[_Message], payload: bytes) -> _Message:
-    """Parse another node's message. Raises `PayloadTooLarge` or `InvalidInput`."""
-    hint = "Run the same version of IARNet on both nodes."
+def parse_message(kind: type[_Message], payload: bytes, *, is_reply: bool = False) -> _Message:
+    """Parse another node's request or reply. Raises `PayloadTooLarge` or `InvalidInput`."""
     if len(payload) > _MAX_MESSAGE_BYTES:
-        raise PayloadTooLarge("The message about a group is too large.", where="payload", hint=hint)
-    try:
-        return kind.model_validate_json(payload)
-    except ValidationError:
-        raise InvalidInput("The message about a group is malformed.", where="payload", hint=hint) from None
+        raise PayloadTooLarge("The message about a group is too large.", where="payload", hint=VERSION_HINT)
+    if is_reply:
+        with suppress(ValidationError):
+            return kind.model_validate_json(payload, extra="ignore")
+    return parse_request(kind, payload, "The message about a group")
 
 
 def require_credentials(host: GroupHost) -> NodeCredentials:

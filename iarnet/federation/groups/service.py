@@ -25,6 +25,9 @@ from iarnet.models.group import (
 )
 from iarnet.models.network import LIVE_STATUSES, Member, NodeInfo, PeerStatus
 from iarnet.network.base import NodeCredentials, PeerCalls, PeerMethods
+from iarnet.network.compatibility import (
+    encode_request,
+)
 from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.dispatcher import TaskDispatcher
@@ -115,7 +118,7 @@ class GroupService:
             raise AlreadyExists(message, where=node.name, hint=f"See `iarnet network groups show {entry.name}`.")
         records.require_free_seat(entry.record)
         invitation = records.sign_invitation(credentials, entry.id, node.id, self._clock())
-        payload = GroupOffer(invitation=invitation, record=entry.record).model_dump_json().encode()
+        payload = encode_request(GroupOffer(invitation=invitation, record=entry.record))
         await self._calls.call(node.id, INVITE_TO_GROUP, payload, timeout_s=CALL_TIMEOUT_S)
 
     async def join(self, group: str) -> Group:
@@ -183,13 +186,13 @@ class GroupService:
             live = [id for id in record.members if id not in skipped and statuses.get(id) in LIVE_STATUSES]
             if not (target := records.choose_leader(record, live)):
                 raise _build_leaderless_error(entry.name)
-            payload = records.sign_seat(credentials, record, entry.invitation, self._clock()).model_dump_json()
+            payload = encode_request(records.sign_seat(credentials, record, entry.invitation, self._clock()))
             try:
-                reply = await self._calls.call(target, JOIN_GROUP, payload.encode(), timeout_s=CALL_TIMEOUT_S)
+                reply = await self._calls.call(target, JOIN_GROUP, payload, timeout_s=CALL_TIMEOUT_S)
             except (NodeUnreachable, NotFound):
                 skipped.add(target)
                 continue
-            entry = await self._exchange.merge(entry.id, parse_message(GroupRecord, reply), target)
+            entry = await self._exchange.merge(entry.id, parse_message(GroupRecord, reply, is_reply=True), target)
             if entry.record == record:
                 skipped.add(target)
 

@@ -12,13 +12,10 @@ from ipaddress import IPv4Address, IPv4Network
 from re import fullmatch
 from typing import TypeVar
 
-from pydantic import ValidationError
-
 from iarnet.errors import (
     Forbidden,
     GatewayRefused,
     GatewayUnavailable,
-    InvalidInput,
     PayloadTooLarge,
     PortTaken,
     ProviderRefused,
@@ -48,6 +45,9 @@ from iarnet.models.sharing import PeerLease, join_remote_id
 from iarnet.models.traffic import AppNetwork, Endpoint
 from iarnet.models.tunnels import AppTunnels
 from iarnet.network.base import PeerMethods
+from iarnet.network.compatibility import (
+    parse_request,
+)
 from iarnet.providers.capabilities import require_app_networks, require_network_lookup
 from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway, Gateways
@@ -386,15 +386,7 @@ def _parse(kind: type[Request], payload: bytes) -> Request:
     if len(payload) > MAX_REQUEST_BYTES:
         message = f"The request to the gateway exceeds {MAX_REQUEST_BYTES} bytes."
         raise PayloadTooLarge(message, where="gateway", hint="Use fewer routes or replicas.")
-    try:
-        return kind.model_validate_json(payload)
-    except ValidationError as error:
-        first = error.errors()[0]
-        raise InvalidInput(
-            f"The request to the gateway is invalid: {first['msg']}.",
-            where=".".join(map(str, first["loc"]))[:200],
-            hint="Run the same version of IARNet on both nodes.",
-        ) from None
+    return parse_request(kind, payload, "The request to the gateway")
 
 
 def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:

@@ -6,10 +6,15 @@ from collections.abc import Callable
 import structlog
 from pydantic import ValidationError
 
-from iarnet.errors import IarnetError, InvalidInput, ProviderRefused
+from iarnet.errors import IarnetError, ProviderRefused
 from iarnet.models.cost import RecordPage, RecordQuery, to_milliseconds
 from iarnet.models.network import Member
 from iarnet.network.base import PeerCalls, PeerMethods
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+    encode_request,
+    parse_request,
+)
 from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 
@@ -21,7 +26,6 @@ _SETTLE_MS = 120_000
 _MAX_PAGES_PER_ROUND = 10
 _CONCURRENT_OWNERS = 8
 _MAX_QUERY_BYTES = 1024
-_VERSION_HINT = "Check that both nodes run the same release of IARNet."
 log = structlog.get_logger()
 
 
@@ -67,7 +71,7 @@ class RecordExchange:
         costs = self._store.costs
         for _ in range(_MAX_PAGES_PER_ROUND):
             query = RecordQuery(after=await costs.get_last_number(node_id, owner_id))
-            page = _parse_page(await self._calls.call(owner_id, METHOD, query.model_dump_json().encode()), owner_id)
+            page = _parse_page(await self._calls.call(owner_id, METHOD, encode_request(query)), owner_id)
             await costs.save_owner_records(node_id, owner_id, page)
             if not page.has_more:
                 return not page.is_running
@@ -75,12 +79,7 @@ class RecordExchange:
 
     async def _serve(self, caller: Member, _provider_id: str, payload: bytes) -> bytes:
         """Return the caller's records. The request cannot name a borrower."""
-        try:
-            query = RecordQuery.model_validate_json(payload[:_MAX_QUERY_BYTES])
-        except ValidationError:
-            raise InvalidInput(
-                "The request for usage records is invalid.", where="payload", hint=_VERSION_HINT
-            ) from None
+        query = parse_request(RecordQuery, payload[:_MAX_QUERY_BYTES], "The request for usage records")
         return (await self._store.costs.read_lent_records(caller.id, query.after)).model_dump_json().encode()
 
     async def _fetch_or_report(self, node_id: str, owner_id: str) -> None:
@@ -102,4 +101,4 @@ def _parse_page(reply: bytes, owner_id: str) -> RecordPage:
     try:
         return RecordPage.model_validate_json(reply, extra="ignore")
     except ValidationError:
-        raise ProviderRefused("The owner sent invalid usage records.", where=owner_id, hint=_VERSION_HINT) from None
+        raise ProviderRefused("The owner sent invalid usage records.", where=owner_id, hint=VERSION_HINT) from None

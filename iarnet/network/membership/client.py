@@ -12,8 +12,10 @@ import httpx
 
 from iarnet.errors import IarnetError, InvalidJoinToken, NodeUnreachable, error_from_details
 from iarnet.models.base import Value
-from iarnet.models.network import PROTOCOL_VERSION
 from iarnet.network.addresses import resolve_peer_address
+from iarnet.network.compatibility import (
+    negotiate_protocol,
+)
 from iarnet.network.membership import certificates, protocol
 from iarnet.network.membership.protocol import CertificateResponse
 from iarnet.network.membership.tokens import JoinToken
@@ -76,7 +78,7 @@ class JoinClient:
             return b""
         request = protocol.RotationRequest(time=self.clock(), certificate=certificate).sign(self.key, found.authority)
         # This node cannot verify the server yet. The request holds no secret, and the answer is signed.
-        _, fields = await _send(resolved, protocol.ROTATION_PATH, False, body=request.model_dump_json())
+        _, fields = await _send(resolved, protocol.ROTATION_PATH, False, body=json.dumps(request.dump_fields()))
         return _parse_response(protocol.RotationResponse, fields, address).rotation
 
     async def _fetch_authority(self, address: str) -> tuple[str, protocol.AuthorityResponse]:
@@ -100,7 +102,7 @@ class JoinClient:
             path,
             context,
             server_name=certificates.format_server_name(admin_id),
-            body=request.sign(self.key, authority).model_dump_json(),
+            body=json.dumps(request.sign(self.key, authority).dump_fields()),
         )
         if status != 200:
             texts = {name: str(fields.get(name, "")) for name in ("code", "message", "where", "hint")}
@@ -110,8 +112,8 @@ class JoinClient:
 
 async def _get_authority(address: str) -> protocol.AuthorityResponse:
     _, fields = await _send(address, protocol.AUTHORITY_PATH, False)
-    if "protocol_version" in fields:
-        protocol.check_protocol_version(admin_version=fields["protocol_version"], node_version=PROTOCOL_VERSION)
+    offered = _parse_response(protocol.Versioned, fields, address).protocol_range
+    negotiate_protocol(offered, other_name="the admin node", own_name="this node")
     return _parse_response(protocol.AuthorityResponse, fields, address)
 
 
@@ -146,7 +148,7 @@ async def _send(
 
 def _parse_response(model: type[_Response], fields: dict[str, Any], address: str) -> _Response:
     try:
-        return model.model_validate(fields)
+        return model.model_validate(fields, extra="ignore")
     except ValueError:
         # The validation error quotes the response, which is untrusted.
         raise _unexpected_response_error(address) from None

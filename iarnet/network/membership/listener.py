@@ -24,7 +24,9 @@ from pydantic import ValidationError
 from iarnet.config.sections import SocketAddress
 from iarnet.errors import IarnetError, InvalidInput, NotFound, PayloadTooLarge, PortTaken
 from iarnet.models.base import Value
-from iarnet.models.network import PROTOCOL_VERSION
+from iarnet.network.compatibility import (
+    negotiate_protocol,
+)
 from iarnet.network.membership import protocol
 from iarnet.network.membership.issuer import Issuer
 from iarnet.runtime.rate_limit import get_address_key
@@ -194,12 +196,8 @@ async def _read_request(reader: asyncio.StreamReader) -> tuple[str, str, bytes]:
 
 def _parse_body(model: type[_Request], body: bytes) -> _Request:
     try:
-        fields = json.loads(body)
-    except (ValueError, RecursionError) as error:
-        raise InvalidInput("The request is not valid JSON.", where="request", hint=_REQUEST_HINT) from error
-    if isinstance(fields, dict) and "protocol_version" in fields:
-        protocol.check_protocol_version(admin_version=PROTOCOL_VERSION, node_version=fields["protocol_version"])
-    try:
+        offered = protocol.Versioned.model_validate_json(body, extra="ignore").protocol_range
+        negotiate_protocol(offered, other_name="the requesting node", own_name="the admin node")
         return model.model_validate_json(body)
     except ValidationError as error:
         problem = error.errors()[0]

@@ -2,14 +2,17 @@
 
 import json
 from datetime import datetime
-from typing import Self
+from typing import Any, Self
 
 from pydantic import Field
 
-from iarnet.errors import ClockSkew, ProtocolMismatch
+from iarnet.errors import ClockSkew
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.membership import NodeReference
-from iarnet.models.network import PROTOCOL_VERSION
+from iarnet.network.compatibility import (
+    PROTOCOL_RANGE,
+    ProtocolRange,
+)
 from iarnet.network.membership.certificates import MAX_CLOCK_SKEW, PrivateKey, hash_authority, sign_data
 from iarnet.network.membership.state import Base64
 
@@ -20,10 +23,21 @@ ROTATION_PATH = "/nodes/rotation"
 AUTHORITY_KEY_CONTEXT = b"iarnet CA key"
 
 
-class Message(Value):
-    """The fields that every version of the protocol has, so that a mismatch can be named."""
+class Versioned(Value):
+    """The sender's range of protocol versions. Every version has these fields, so that a mismatch can be named."""
 
-    protocol_version: int = PROTOCOL_VERSION
+    min_protocol_version: int = Field(default=PROTOCOL_RANGE.oldest, ge=0, lt=2**32)
+    protocol_version: int = Field(default=PROTOCOL_RANGE.newest, ge=0, lt=2**32)
+
+    @property
+    def protocol_range(self) -> ProtocolRange:
+        """The versions that the sender supports."""
+        return ProtocolRange(self.min_protocol_version, self.protocol_version)
+
+
+class Message(Versioned):
+    """A message with the sender's time."""
+
     time: Timestamp
 
 
@@ -39,9 +53,14 @@ class SignedRequest(Message):
 
     signature: Base64 = b""
 
+    def dump_fields(self) -> dict[str, Any]:
+        """Return the fields to send: the versions, and the others unless they have their defaults."""
+        versions = self.model_dump(include={*Versioned.model_fields})
+        return self.model_dump(mode="json", exclude_defaults=True) | versions
+
     def encode_signed_data(self, authority: bytes) -> bytes:
         """Return the signed bytes: the kind of request, the network, and all other fields."""
-        fields = json.dumps(self.model_dump(mode="json", exclude={"signature"}), sort_keys=True)
+        fields = json.dumps(self.dump_fields() | {"signature": ""}, sort_keys=True)
         return f"iarnet {type(self).__name__}\0".encode() + hash_authority(authority) + fields.encode()
 
     def sign(self, key: PrivateKey, authority: bytes) -> Self:
@@ -90,17 +109,6 @@ class CertificateResponse(Value):
     revocations: Base64
     seed_addresses: tuple[str, ...]
     admin_addresses: dict[str, str]
-
-
-def check_protocol_version(*, admin_version: object, node_version: object) -> None:
-    """Raise `ProtocolMismatch` unless both nodes speak the same version."""
-    if admin_version != node_version:
-        raise ProtocolMismatch(
-            f"The admin node speaks protocol version {admin_version!r:.20}, but this node speaks version "
-            f"{node_version!r:.20}.",
-            where="protocol version",
-            hint="Run the same version of IARNet on both nodes.",
-        )
 
 
 def check_clocks(*, admin_time: datetime, node_time: datetime) -> None:

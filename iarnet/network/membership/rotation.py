@@ -84,7 +84,7 @@ def parse_rotation(document: bytes) -> Rotation:
         body = zlib.decompressobj().decompress(document[_SIGNATURE_BYTES:], _MAX_STATEMENT_BYTES)
     except zlib.error as error:
         raise ValueError("the record of the CA's rotation is damaged.") from error
-    return Rotation.model_validate_json(body)
+    return Rotation.model_validate_json(body, extra="ignore")
 
 
 def _parse_recovery_key(text: str) -> Ed25519PrivateKey:

@@ -50,7 +50,7 @@ def parse_token(text: str) -> JoinToken:
         raise ProtocolMismatch(
             f"The join token has format version {match[1]}, but this node reads version {_VERSION}.",
             where="join token",
-            hint="Run the same version of IARNet on both nodes.",
+            hint="Upgrade IARNet on the older of this node and the one that created the token.",
         )
     try:
         decoded = base64.urlsafe_b64decode(match[2] + "==")

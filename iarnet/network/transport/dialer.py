@@ -112,7 +112,7 @@ class GrpcDialer:
             )
         if failure.code() == grpc.StatusCode.UNIMPLEMENTED:
             message = f"The node at {address} uses another protocol version: it does not serve {PEER_SERVICE}."
-            return ProtocolMismatch(message, where=address, hint="Install the same release of IARNet on both nodes.")
+            return ProtocolMismatch(message, where=address, hint="Upgrade IARNet on the older of the two nodes.")
         if problem := self._find_certificate_problem():
             message = f"Cannot connect to {address} with this node's certificate: {problem.message}"
             return Unauthorized(message, where=address, hint=problem.hint)

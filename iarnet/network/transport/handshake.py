@@ -3,13 +3,20 @@
 mTLS proves to the responder who calls, but to the caller only that some member answers: gRPC does not show a client
 the server's certificate. So the responder sends its certificate and signs the caller's nonce and node ID. A member in
 the middle cannot pass on such a proof, because the responder takes the ID from the TLS connection.
+
+The responder chooses the protocol version from the caller's range. The signature covers both, so nobody can lower it.
 """
 
 from datetime import datetime
 
-from iarnet.errors import ClockSkew, Conflict, IarnetError, ProtocolMismatch
-from iarnet.models.network import PROTOCOL_VERSION, Member
+from iarnet.errors import ClockSkew, Conflict, IarnetError
+from iarnet.models.network import Member
 from iarnet.network.base import NodeCredentials
+from iarnet.network.compatibility import (
+    PROTOCOL_RANGE,
+    ProtocolRange,
+    negotiate_protocol,
+)
 from iarnet.network.membership.certificates import BACKDATE
 from iarnet.rpc.peer_pb2 import Hello, Welcome
 
@@ -24,16 +31,18 @@ CLOCK_HINT = "Synchronize the clocks of both machines, for example with NTP."
 
 def create_hello(nonce: bytes, now: datetime) -> Hello:
     """Return the caller's first frame."""
-    return Hello(protocol_version=PROTOCOL_VERSION, nonce=nonce, time=int(now.timestamp()))
+    oldest, newest = PROTOCOL_RANGE
+    return Hello(min_protocol_version=oldest, protocol_version=newest, nonce=nonce, time=int(now.timestamp()))
 
 
 def answer_hello(hello: Hello, *, caller: Member, credentials: NodeCredentials, now: datetime) -> Welcome:
     """Return the responder's proof of identity for an admitted caller.
 
     Raises:
-        Conflict: The protocol versions or the clocks differ, or both ends have the same identity.
+        Conflict: No protocol version is common, the clocks differ, or both ends have the same identity.
     """
-    _check_version(hello.protocol_version, caller.name, credentials.member.name)
+    offered = ProtocolRange(hello.min_protocol_version, hello.protocol_version)
+    version = negotiate_protocol(offered, other_name=caller.name, own_name=credentials.member.name)
     if caller.id == credentials.member.id:
         raise create_same_identity_error(caller.name)
     if abs(skew_s := hello.time - now.timestamp()) > MAX_CLOCK_SKEW_S:
@@ -44,8 +53,8 @@ def answer_hello(hello: Hello, *, caller: Member, credentials: NodeCredentials, 
             where=caller.name,
             hint=CLOCK_HINT,
         )
-    signature = credentials.sign(_format_challenge(hello.nonce, caller))
-    return Welcome(protocol_version=PROTOCOL_VERSION, certificate=credentials.certificate, signature=signature)
+    signature = credentials.sign(_format_challenge(hello, version, caller))
+    return Welcome(protocol_version=version, certificate=credentials.certificate, signature=signature)
 
 
 def verify_welcome(welcome: Welcome, hello: Hello, credentials: NodeCredentials) -> Member:
@@ -54,11 +63,12 @@ def verify_welcome(welcome: Welcome, hello: Hello, credentials: NodeCredentials)
     Raises:
         Unauthorized: The proof is wrong, or the certificate is foreign, expired or revoked.
         Forbidden: The allow and deny lists exclude the member.
-        ProtocolMismatch: The protocol versions differ.
+        ProtocolMismatch: The responder chose a version that this node does not support.
     """
-    challenge = _format_challenge(hello.nonce, credentials.member)
+    challenge = _format_challenge(hello, welcome.protocol_version, credentials.member)
     responder = credentials.verify(welcome.certificate, challenge, welcome.signature)
-    _check_version(welcome.protocol_version, responder.name, credentials.member.name)
+    chosen = ProtocolRange(welcome.protocol_version, welcome.protocol_version)
+    negotiate_protocol(chosen, other_name=responder.name, own_name=credentials.member.name)
     return credentials.admit(welcome.certificate)
 
 
@@ -71,14 +81,6 @@ def create_same_identity_error(name: str) -> IarnetError:
     )
 
 
-def _check_version(version: int, other_name: str, own_name: str) -> None:
-    if version != PROTOCOL_VERSION:
-        raise ProtocolMismatch(
-            f"{other_name} uses protocol version {version}, but {own_name} uses version {PROTOCOL_VERSION}.",
-            where=other_name,
-            hint="Install the same release of IARNet on both nodes.",
-        )
-
-
-def _format_challenge(nonce: bytes, caller: Member) -> bytes:
-    return b"iarnet link handshake\0" + caller.id.encode() + b"\0" + nonce
+def _format_challenge(hello: Hello, version: int, caller: Member) -> bytes:
+    fields = ("iarnet link handshake", hello.min_protocol_version, hello.protocol_version, version, caller.id)
+    return "".join(f"{each}\0" for each in fields).encode() + hello.nonce

@@ -27,6 +27,10 @@ from iarnet.errors import (
     error_from_details,
 )
 from iarnet.models.base import Value
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+    parse_request,
+)
 from iarnet.providers.peer.methods import Arguments
 
 MAX_ARGUMENT_BYTES = 2 * 1024 * 1024
@@ -48,7 +52,6 @@ _PROVIDER_ERRORS = (
     NotFound,
     ProviderError,
 )
-_VERSION_HINT = "Check that both nodes run the same release of IARNet."
 
 
 class _Failure(Value):
@@ -61,11 +64,6 @@ class _Failure(Value):
     observed: dict[str, str] = {}
 
 
-def encode_arguments(arguments: Value) -> bytes:
-    """Return a request's payload. Defaults are omitted, so an older owner refuses only options that are used."""
-    return arguments.model_dump_json(exclude_defaults=True).encode()
-
-
 def decode_arguments(kind: type[Arguments], payload: bytes) -> Arguments:
     """Validate a borrower's payload. An empty one stands for `{}`.
 
@@ -76,12 +74,12 @@ def decode_arguments(kind: type[Arguments], payload: bytes) -> Arguments:
     if len(payload) > MAX_ARGUMENT_BYTES:
         message = f"The payload has {len(payload):,} bytes, and at most {MAX_ARGUMENT_BYTES:,} are allowed."
         raise PayloadTooLarge(message, where="payload", hint="Make the component's files and variables smaller.")
+    arguments = parse_request(kind, payload or b"{}", "The payload")
     try:
-        arguments = kind.model_validate_json(payload or b"{}")
         _check_numbers(arguments)
     except ValueError as error:
         raise InvalidInput(
-            f"The payload is invalid: {_describe_problem(error)}.", where="payload", hint=_VERSION_HINT
+            f"The payload is invalid: {_describe_problem(error)}.", where="payload", hint=VERSION_HINT
         ) from None
     return arguments
 
@@ -130,7 +128,8 @@ def translate_error(error: IarnetError, provider_id: str) -> IarnetError:
         hint = error.hint or "See `iarnet network peers ls`."
         return ProviderUnavailable(error.message, where=provider_id, hint=hint)
     if not isinstance(error, _PROVIDER_ERRORS):
-        return ProviderError(error.message, where=provider_id, hint=error.hint or "See the log of that node.")
+        kind = ProviderRefused if isinstance(error, InvalidInput) else ProviderError
+        return kind(error.message, where=provider_id, hint=error.hint or "See the log of that node.")
     error.where = error.where if isinstance(error, InstanceFailed | BadRequest | BuildFailed) else provider_id
     error.component = error.component if _COMPONENT.fullmatch(error.component) else ""
     # A deployment applies these as overrides, so a peer could change any setting of the application with them.
@@ -142,7 +141,7 @@ def translate_error(error: IarnetError, provider_id: str) -> IarnetError:
 def invalid_reply_error(provider_id: str, problem: str) -> ProviderRefused:
     """Return the error for a reply that the owner must not have sent."""
     return ProviderRefused(
-        f"Provider {provider_id} sent an invalid reply: {problem}.", where=provider_id, hint=_VERSION_HINT
+        f"Provider {provider_id} sent an invalid reply: {problem}.", where=provider_id, hint=VERSION_HINT
     )
 
 

@@ -8,7 +8,10 @@ from typing import Any
 from iarnet.errors import IarnetError, ProviderUnavailable
 from iarnet.models.base import Value
 from iarnet.network.base import PeerCalls, PeerStream
-from iarnet.providers.peer.codec import decode_reply, encode_arguments, invalid_reply_error, translate_error
+from iarnet.network.compatibility import (
+    encode_request,
+)
+from iarnet.providers.peer.codec import decode_reply, invalid_reply_error, translate_error
 from iarnet.providers.peer.methods import Arguments, Call, Result
 from iarnet.runtime.fence import confirm_leadership
 
@@ -61,13 +64,13 @@ class PeerConnection:
         """Call a method and return its reply, which is not yet validated."""
         async with self.guard():
             return await self._calls.call(
-                self._node_id, name, encode_arguments(arguments), provider_id=self._remote_id, timeout_s=timeout_s
+                self._node_id, name, encode_request(arguments), provider_id=self._remote_id, timeout_s=timeout_s
             )
 
     @asynccontextmanager
     async def open_stream(self, name: str, arguments: Value) -> AsyncIterator["GuardedStream"]:
         """Open a stream for the block."""
-        payload = encode_arguments(arguments)
+        payload = encode_request(arguments)
         async with AsyncExitStack() as stack:
             async with self.guard(_OPEN_TIMEOUT_S):
                 opening = self._calls.open_stream(self._node_id, name, payload, provider_id=self._remote_id)

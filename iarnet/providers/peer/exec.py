@@ -10,6 +10,9 @@ from contextlib import closing, suppress
 from iarnet.errors import IarnetError, InvalidInput, ProviderUnavailable
 from iarnet.models.instance import OutputChunk
 from iarnet.network.base import PeerStream
+from iarnet.network.compatibility import (
+    VERSION_HINT,
+)
 from iarnet.providers.base import ExecSession
 from iarnet.providers.capabilities import require_exec
 from iarnet.providers.peer.base import ProviderScope
@@ -139,8 +142,7 @@ async def _relay_input(session: ExecSession, stream: PeerStream) -> None:
     async for message in stream:
         kind, data = message[:1], message[1:]
         if kind not in (_STDIN, _CLOSE_STDIN, _RESIZE) or (kind == _RESIZE and len(data) != _SIZE.size):
-            hint = "Check that both nodes run the same release of IARNet."
-            raise InvalidInput("A message for the command is malformed.", where=EXECUTE, hint=hint)
+            raise InvalidInput("A message for the command is malformed.", where=EXECUTE, hint=VERSION_HINT)
         # The command may exit at any time, and its remaining output must still be delivered.
         with suppress(OSError, IarnetError):
             if kind == _STDIN:

@@ -39,6 +39,9 @@ from iarnet.models.peer_traffic import (
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
+from iarnet.network.compatibility import (
+    encode_request,
+)
 from iarnet.providers.peer.codec import validate_result
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
@@ -211,7 +214,7 @@ class PeerGateway(StoredGateway):
 
     async def _request(self, method: str, request: Value | None, kind: type[Response], timeout_s: float) -> Response:
         """Call the owner, and raise only `StaleEpoch` and the errors of the `Gateway` contract."""
-        payload = request.model_dump_json(exclude_defaults=True).encode() if request else b""
+        payload = encode_request(request) if request else b""
         where, hint = self._provider_id, "See `iarnet network peers ls`."
         try:
             async with asyncio.timeout(timeout_s):

@@ -64,10 +64,9 @@ def test_client_deploys_a_directory(uv: str, running: NodeProcess, tmp_path: Pat
 
     (module,) = programs.parent.glob("lib/*/site-packages/iarnet/__init__.py")
     text = module.read_text()
-    for version, side in (("0.0.10", "client"), ("1000.0.0", "node")):
-        module.unlink()  # a hard link into uv's cache
-        module.write_text(text.replace(__version__, version))
-        assert f"Upgrade the {side} to" in iarnet("apps", fails=True)
+    module.unlink()  # a hard link into uv's cache
+    module.write_text(text.replace(__version__, "0.0.10"))
+    assert "Upgrade the client to" in iarnet("apps", fails=True)
 
 
 @pytest.mark.slow

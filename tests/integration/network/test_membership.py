@@ -204,13 +204,18 @@ async def test_large_clock_skew_is_named(site: Site, founder: Node, minutes: int
     assert node.credentials.admit(founder.credentials.certificate)
 
 
-async def test_other_protocol_version_is_named_on_both_sides(site: Site, founder: Node) -> None:
-    node, listener = await site.start("b"), imitate(founder, protocol_version=2).listen(founder)
-    with pytest.raises(ProtocolMismatch, match="admin node speaks protocol version 2"):
+async def test_no_common_protocol_version_names_the_node_to_upgrade(site: Site, founder: Node) -> None:
+    node, listener = (
+        await site.start("b"),
+        imitate(founder, min_protocol_version=2, protocol_version=3).listen(founder),
+    )
+    with pytest.raises(ProtocolMismatch, match=r"admin node supports versions 2 to 3, .* version 1") as raised:
         await node.join(replace(parse_token(founder.invite()), address=str(listener.address)).encode())
+    assert raised.value.hint == "Upgrade IARNet on this node."
     await listener.aclose()
-    response = await post(founder, protocol.REGISTER_PATH, '{"protocol_version": 2, "new_field": 1}')
-    assert (response.status_code, response.json()["code"]) == (409, "ProtocolMismatch")
+    body = '{"min_protocol_version": 2, "protocol_version": 2, "new_field": 1}'
+    problem = (await post(founder, protocol.REGISTER_PATH, body)).json()
+    assert (problem["code"], problem["hint"]) == ("ProtocolMismatch", "Upgrade IARNet on the admin node.")
 
 
 async def test_member_can_neither_init_nor_join(site: Site, founder: Node) -> None:

@@ -276,11 +276,26 @@ async def test_clock_skew(start: Start, network: Network, a: Endpoint) -> None:
     await connect(await start(network.add("close"), timedelta(minutes=2)), a)
 
 
-async def test_other_protocol_version(a: Endpoint, b: Endpoint, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("oldest", "newest", "older"), [(98, 99, "b"), (0, 0, "a")])
+async def test_no_common_protocol_version_names_the_node_to_upgrade(
+    a: Endpoint, b: Endpoint, monkeypatch: pytest.MonkeyPatch, oldest: int, newest: int, older: str
+) -> None:
     hello = handshake.create_hello(b"nonce", now())
-    hello.protocol_version = 99
+    hello.min_protocol_version, hello.protocol_version = oldest, newest
     monkeypatch.setattr(handshake, "create_hello", lambda *_: hello)
-    await assert_refused(a, b.address, ProtocolMismatch, "a uses protocol version 99, but b uses version 1")
+    with pytest.raises(ProtocolMismatch, match=rf"a supports .*{newest}, and b .* supports version 1") as raised:
+        await a.dialer.dial(b.address)
+    assert raised.value.hint == f"Upgrade IARNet on {older}."
+
+
+async def test_highest_common_version_is_chosen_and_signed(a: Endpoint, b: Endpoint) -> None:
+    hello = handshake.create_hello(b"nonce", now())
+    lowered = handshake.answer_hello(hello, caller=a.credentials.member, credentials=b.credentials, now=now())
+    hello.protocol_version = 99
+    welcome = handshake.answer_hello(hello, caller=a.credentials.member, credentials=b.credentials, now=now())
+    assert (welcome.protocol_version, handshake.verify_welcome(welcome, hello, a.credentials).name) == (1, "b")
+    with pytest.raises(Unauthorized):
+        handshake.verify_welcome(lowered, hello, a.credentials)
 
 
 async def test_own_address(a: Endpoint) -> None:

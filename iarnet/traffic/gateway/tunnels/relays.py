@@ -14,9 +14,13 @@ from dataclasses import dataclass
 import structlog
 from pydantic import Field, ValidationError
 
-from iarnet.errors import IarnetError, InvalidInput
+from iarnet.errors import IarnetError
 from iarnet.models.base import Value
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
+from iarnet.network.compatibility import (
+    encode_request,
+    parse_request,
+)
 from iarnet.traffic.gateway.envoy.config.tunnel_protocol import PROBE_GRANT, server_name
 from iarnet.traffic.gateway.tunnels.identity import hash_certificate_key
 from iarnet.traffic.gateway.tunnels.relay_envoy import RelayEnvoy
@@ -101,12 +105,7 @@ class Relays:
 
     async def answer(self, node_id: str, payload: bytes) -> bytes:
         """Handle a member's `RelayRequest`, and return a `RelayResponse`. Raises `IarnetError`."""
-        try:
-            gateway = RelayRequest.model_validate_json(payload).gateway
-        except ValidationError as error:
-            raise InvalidInput(
-                "The relay request is malformed.", where=node_id, hint="Run the same version on both nodes."
-            ) from error
+        gateway = parse_request(RelayRequest, payload, "The relay request").gateway
         # A relay in use stays, because dropping it would close connections.
         if gateway and self._envoy.state.clients.get(node_id) != gateway.key_hash and await _can_dial(gateway):
             gateway = None
@@ -185,8 +184,8 @@ class Relays:
 
     async def _ask(self, node_id: str, gateway: TunnelGateway | None) -> RelayResponse | None:
         try:
-            request = RelayRequest(gateway=gateway).model_dump_json().encode()
-            return RelayResponse.model_validate_json(await self._network.call(node_id, request))
+            request = encode_request(RelayRequest(gateway=gateway))
+            return RelayResponse.model_validate_json(await self._network.call(node_id, request), extra="ignore")
         except (IarnetError, ValidationError) as error:
             log.debug("a member did not answer a relay request", node=node_id, problem=str(error))
             return None
