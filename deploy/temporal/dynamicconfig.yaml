@@ -14,6 +14,11 @@ history.timerProcessorMaxTimeShift:
 # The timeout of a repeated workflow task grows by up to this much. By default, a run could wait ten minutes.
 history.workflowTaskRetryMaxInterval:
   - value: 40s
+# By default, the state of a finished run stays in memory until thousands of others have displaced it.
+history.cacheTTL:
+  - value: 5m
+history.cacheBackgroundEvict:
+  - value: {Enabled: true}
 system.enableActivityEagerExecution:
   - value: true
 system.enableEagerWorkflowStart:

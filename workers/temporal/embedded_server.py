@@ -23,6 +23,7 @@ from temporalio.service import HttpConnectProxyConfig, RPCError
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, InvalidConfig, PrerequisiteMissing
 from iarnet.runtime import fault_injection
+from iarnet.runtime.log_files import read_log_tail, truncate_log
 from iarnet.runtime.process_lookup import wait_for_process_exit
 from workers.temporal.database import REBUILD_HINT, check_database, mark_database_created
 from workers.temporal.isolation import EXPOSURE, choose_isolation, launch_server, parse_isolation
@@ -46,6 +47,9 @@ DYNAMIC_CONFIG = (
     'history.timerProcessorMaxTimeShift="20ms"',
     # The timeout of a repeated workflow task grows by up to this much. By default, a run could wait ten minutes.
     'history.workflowTaskRetryMaxInterval="40s"',
+    # By default, the state of a finished run stays in memory until thousands of others have displaced it.
+    'history.cacheTTL="5m"',
+    'history.cacheBackgroundEvict={"Enabled": true}',
     "system.enableActivityEagerExecution=true",
     "system.enableEagerWorkflowStart=true",
     "frontend.enableUpdateWorkflowExecution=true",
@@ -55,8 +59,6 @@ _STOP_TIMEOUT_S = 10.0
 _PORT_RACE_RETRIES = 2
 _MAX_SOCKET_PATH_BYTES = 103  # on macOS; Linux allows 107
 _MAX_SCAN_BYTES = 128 << 20  # a larger database would delay the start; `iarnet doctor` scans any
-_LAST_LINES = 10
-_TAIL_CHARACTERS = 20_000
 _POLL_INTERVAL_S = 1.0
 _RESTART_DELAY_S = 2.0
 
@@ -125,12 +127,15 @@ async def start_temporal_server(settings: Settings) -> EmbeddedTemporalServer:
 
 
 async def supervise_temporal_server(server: EmbeddedTemporalServer, settings: Settings) -> None:
-    """Restart the server and its relay whenever either exits, until cancelled.
+    """Restart the server and its relay whenever either exits, and truncate their log, until cancelled.
 
     Clients and workers reconnect on their own, and runs continue. Meanwhile, the API reports `PrerequisiteMissing`.
     """
+    log_file = _get_directory(settings.data_dir) / LOG_FILE
     while True:
         while _is_alive(server.relay):  # it exits with the server
+            with suppress(OSError):
+                truncate_log(log_file)
             await wait_for_process_exit(server.relay.pid, _POLL_INTERVAL_S)
         log.warning("embedded Temporal exited; restarting")
         try:
@@ -287,14 +292,9 @@ def _is_alive(process: psutil.Process) -> bool:
 
 
 def _start_error(problem: str, log: Path) -> PrerequisiteMissing:
-    last = tuple(_tail(log).splitlines()[-_LAST_LINES:])
     return PrerequisiteMissing(
         f"The embedded Temporal server {problem}.",
         where=str(log),
         hint=f"See {log}. If its database is damaged: {REBUILD_HINT}",
-        log=last,
+        log=read_log_tail(log),
     )
-
-
-def _tail(log: Path) -> str:
-    return log.read_text(errors="replace")[-_TAIL_CHARACTERS:] if log.exists() else ""

@@ -22,6 +22,7 @@ from iarnet.errors import (
 )
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.service_registry import EndpointHealth, Origin, ServiceId
+from iarnet.runtime.log_files import truncate_log
 from iarnet.traffic.gateway.envoy.process import local
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
@@ -82,7 +83,7 @@ class ServiceGateway:
             await self.stop()
             return
         if self._applied == (upstreams, await local.find_envoy(self._paths)) and not self.direct_problem:
-            local.truncate_log(self._paths.log)
+            truncate_log(self._paths.log)
             return
         self._applied = None
         resources = envoy_config.build_resources(self._paths, upstreams, self._listener, self._ca_file)

@@ -62,7 +62,7 @@ async def test_restarts_envoy_after_exit(paths: EnvoyPaths) -> None:
 
 async def test_truncates_oversized_log(paths: EnvoyPaths, monkeypatch: pytest.MonkeyPatch) -> None:
     envoy = await local.start_envoy(paths)
-    monkeypatch.setattr("iarnet.traffic.gateway.envoy.process.local._MAX_LOG_BYTES", 10_000)
+    monkeypatch.setattr("iarnet.runtime.log_files._MAX_LOG_BYTES", 10_000)
     with paths.log.open("ab") as file:
         file.write(b"x" * 20_000)
     task = asyncio.create_task(local.supervise_envoy(paths, envoy))

@@ -10,8 +10,20 @@ from structlog.testing import capture_logs
 
 from iarnet.config.settings import Settings
 from iarnet.errors import PrerequisiteMissing
+from tests.support.conditions import wait_until
 from workers.temporal import embedded_server
 from workers.temporal.embedded_server import EmbeddedTemporalServer
+
+
+async def test_truncates_oversized_log(tmp_path: Path) -> None:
+    (log := tmp_path / "temporal" / "temporal.log").parent.mkdir()
+    log.write_bytes(bytes(9 << 20))
+    up = EmbeddedTemporalServer(psutil.Process(), psutil.Process(), "namespace")
+    supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(up, Settings(data_dir=tmp_path)))
+    try:
+        await wait_until(lambda: log.stat().st_size == 0)
+    finally:
+        supervisor.cancel()
 
 
 async def test_retries_restart_until_it_succeeds(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,6 +16,7 @@ from pydantic import ValidationError
 from iarnet.errors import GatewayUnavailable, PortTaken
 from iarnet.models.base import Value
 from iarnet.models.tunnels import TunnelGateway
+from iarnet.runtime.log_files import truncate_log
 from iarnet.traffic.gateway.envoy.config.resources import CLUSTER_TYPE, LISTENER_TYPE
 from iarnet.traffic.gateway.envoy.process import local
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
@@ -94,7 +95,7 @@ class RelayEnvoy:
         await asyncio.to_thread(self._write_resources, state)
         bootstrap = relay_config.build_relay_bootstrap(self._paths)
         await local.start_envoy(self._paths, binary=self._binary, concurrency=1, bootstrap=bootstrap)
-        local.truncate_log(self._paths.log)
+        truncate_log(self._paths.log)
 
     def _write_resources(self, state: RelayState) -> None:
         sides: list[Sequence[list[relay_config.Json]]] = []

@@ -5,7 +5,6 @@ The process outlives a node that is stopped or killed, and the next node adopts 
 
 import asyncio
 import json
-import os
 import resource
 import shutil
 from dataclasses import asdict, dataclass
@@ -18,6 +17,7 @@ import structlog
 
 from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
 from iarnet.runtime import fault_injection
+from iarnet.runtime.log_files import read_log_tail, truncate_log
 from iarnet.runtime.process_lookup import find_process_by_argument, wait_for_process_exit
 from iarnet.traffic.gateway.envoy.config.bootstrap import (
     GLIBC_TUNABLES_ENV,
@@ -31,8 +31,6 @@ _READY_TIMEOUT_S = 20.0
 _STOP_TIMEOUT_S = 5.0
 _POLL_INTERVAL_S = 1.0
 _RETRY_INTERVAL_S = 2.0
-_LOG_TAIL_LINES = 10
-_MAX_LOG_BYTES = 8 << 20
 _MAX_FILE_BYTES = 64 << 20
 log = structlog.get_logger()
 
@@ -130,13 +128,13 @@ async def supervise_envoy(
         try:
             if not _live_process(envoy):
                 if not last_error:
-                    log.warning("Envoy exited; restarting", log=_log_tail(paths))
+                    log.warning("Envoy exited; restarting", log=read_log_tail(paths.log))
                 envoy = await start_envoy(paths, binary=binary, concurrency=concurrency, access_log=access_log)
             truncate_log(paths.log)
             last_error = ""
         except (PrerequisiteMissing, GatewayUnavailable, OSError, psutil.Error) as error:
             if str(error) != last_error:
-                log.warning("Envoy supervision failed", problem=str(error), log=_log_tail(paths))
+                log.warning("Envoy supervision failed", problem=str(error), log=read_log_tail(paths.log))
             last_error = str(error)
 
 
@@ -246,24 +244,14 @@ async def _wait_until_ready(paths: EnvoyPaths, process: asyncio.subprocess.Proce
         f"Envoy did not respond within {_READY_TIMEOUT_S:g} s.",
         where=str(paths.log),
         hint=f"See {paths.log}.",
-        log=_log_tail(paths),
+        log=read_log_tail(paths.log),
     )
 
 
 def _startup_error(reason: str, paths: EnvoyPaths) -> PrerequisiteMissing:
     return PrerequisiteMissing(
-        f"Envoy {reason}.", where=str(paths.log), hint=f"See {paths.log}.", log=_log_tail(paths)
+        f"Envoy {reason}.", where=str(paths.log), hint=f"See {paths.log}.", log=read_log_tail(paths.log)
     )
-
-
-def _log_tail(paths: EnvoyPaths) -> tuple[str, ...]:
-    """Return the last lines of Envoy's log. An unreadable log yields none, and must not prevent a restart."""
-    try:
-        with paths.log.open("rb") as file:
-            file.seek(max(0, file.seek(0, os.SEEK_END) - 20_000))
-            return tuple(file.read().decode(errors="replace").splitlines()[-_LOG_TAIL_LINES:])
-    except OSError:
-        return ()
 
 
 def _write_atomically(path: Path, text: str) -> None:
@@ -271,9 +259,3 @@ def _write_atomically(path: Path, text: str) -> None:
     new = path.with_name(f"{path.name}.new")
     new.write_text(text)
     new.replace(path)
-
-
-def truncate_log(path: Path) -> None:
-    """Truncate the log if it is too large. This is safe because Envoy appends to it."""
-    if path.exists() and path.stat().st_size > _MAX_LOG_BYTES:
-        os.truncate(path, 0)
