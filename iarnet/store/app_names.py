@@ -96,11 +96,17 @@ def release_app_name(connection: Connection, app: str) -> None:
     """Take a name from its project, and delete its history and the generated secrets that no volume needs."""
     for prefix in ("", f"{RETIRED_SECRET_PREFIX}/"):
         connection.execute(delete(tables.secrets).where(has_secret_prefix(f"{prefix}{app_secret_prefix(app)}/")))
+    delete_name_history(connection, app)
+    upsert_row(connection, tables.app_names, {"name": app}, {"project": None})
+
+
+def delete_name_history(connection: Connection, app: str) -> None:
+    """Delete a name's deployments and events. Its next deployment continues their numbers and epochs."""
     number, epoch = read_last_deployment(connection, app)
     for table in (tables.deployments, tables.events):
         delete_rows(connection, table, app=app)
-    values = {"project": None, "last_number": number, "last_epoch": epoch}
-    upsert_row(connection, tables.app_names, {"name": app}, values)
+    if number:
+        upsert_row(connection, tables.app_names, {"name": app}, {"last_number": number, "last_epoch": epoch})
 
 
 def read_last_deployment(connection: Connection, app: str) -> tuple[int, int]:

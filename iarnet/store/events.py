@@ -16,8 +16,8 @@ from iarnet.store.statements import select_rows, upsert_row
 from iarnet.store.tables import app_names, apps, build_logs, events
 
 BUILD_LOG_LINES = 2000
-MAX_PEER_EVENTS = 10_000
-"""Other nodes cause these events, so their number is limited."""
+MAX_NODE_EVENTS = 10_000
+"""The limit on events without an application, most of which other nodes cause. Membership changes do not count."""
 
 _INSERT_EVENT = events.insert().returning(events.c.id)
 _EVENT_BY_KEY = select(events).where(events.c.idempotency_key == bindparam("key"))
@@ -41,7 +41,8 @@ _LATEST = (
     .order_by(events.c.id)
 )
 # Quotes within a JSON string are escaped, so a peer's text cannot match.
-_IS_PEER_EVENT = (events.c.app == "") & type_coerce(events.c.event, Text).contains('"kind":"peer.')
+_IS_LIMITED = (events.c.app == "") & ~type_coerce(events.c.event, Text).contains('"kind":"network.')
+_NEWEST_LIMITED = select(events.c.id).where(_IS_LIMITED).order_by(events.c.id.desc()).limit(1)
 _EVENTS_BEFORE = (
     select(events.c.id, events.c.actor, events.c.event)
     .where(events.c.id < bindparam("before"))
@@ -70,7 +71,9 @@ class SqlEventRepository:
             if key and (row := connection.execute(_EVENT_BY_KEY, {"key": key}).first()):
                 return _row_to_event(row)
             audit_events(connection, [event])
-            return event.model_copy(update={"id": _insert_event(connection, event, key)})
+            stored = event.model_copy(update={"id": _insert_event(connection, event, key)})
+            _prune_node_events(connection, [event])
+            return stored
 
         return await self._database.write(work)
 
@@ -138,13 +141,7 @@ def insert_events(connection: Connection, added: Sequence[AppEvent]) -> None:
     audit_events(connection, added)
     for event in added:
         _insert_event(connection, event)
-
-
-def prune_peer_events(connection: Connection) -> None:
-    """Delete all but the newest `MAX_PEER_EVENTS` events about peers. The record of membership changes stays."""
-    newest_first = select(events.c.id).where(_IS_PEER_EVENT).order_by(events.c.id.desc())
-    if last := connection.scalar(newest_first.offset(MAX_PEER_EVENTS).limit(1)):
-        connection.execute(delete(events).where(_IS_PEER_EVENT, events.c.id <= last))
+    _prune_node_events(connection, added)
 
 
 def _lock_events(connection: Connection) -> None:
@@ -157,6 +154,11 @@ def _lock_events(connection: Connection) -> None:
 def _insert_event(connection: Connection, event: AppEvent, key: str | None = None) -> int:
     row = {"app": event.app, "actor": event.actor, "event": event, "idempotency_key": key}
     return int(connection.execute(_INSERT_EVENT, row).scalar_one())
+
+
+def _prune_node_events(connection: Connection, added: Sequence[AppEvent]) -> None:
+    if any(not each.app for each in added) and (last := connection.scalar(_NEWEST_LIMITED.offset(MAX_NODE_EVENTS))):
+        connection.execute(delete(events).where(_IS_LIMITED, events.c.id <= last))
 
 
 def _row_to_event(row: Row[Any]) -> AppEvent:

@@ -19,7 +19,7 @@ from iarnet.models.peer_feed import (
 )
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.events import insert_events, prune_peer_events
+from iarnet.store.events import insert_events
 from iarnet.store.peer_changes import classify_change, create_event, resolve_status
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.tables import discovered_providers, peer_addresses, peer_changes, peer_feeds, peers
@@ -190,7 +190,6 @@ def _append_changes(
     pairs = zip(changes, found, strict=True)
     if events := [event for change, (_, peer) in pairs if (event := create_event(node, change, peer))]:
         insert_events(connection, events)
-        prune_peer_events(connection)
 
 
 def _read_changes(connection: Connection, node: str, after: int, limit: int) -> PeerChangeBatch:

@@ -131,8 +131,8 @@ role_bindings = Table(
     Column("permissions", JsonDocument(tuple[ExtraPermission, ...], cache_size=64), nullable=False),
 )
 
-# A row outlives its app, as volumes and secrets do. When a name leaves its project, its deployments are deleted, and
-# the row keeps their last number and epoch. `claimed_at` is when it then came to its current project.
+# A row outlives its app, as volumes and secrets do. When a name's deployments expire or it leaves its project, the
+# row keeps their last number and epoch. `claimed_at` is when it came from another project to its current one.
 app_names = Table(
     "app_names",
     metadata,

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import timedelta
 
 from iarnet.apps.retention.selection import AppHistory, list_image_identities, list_removable_references
 from iarnet.data.volumes.saved_files import delete_saved_files
@@ -25,6 +26,9 @@ from iarnet.providers.base import BuildCache, ImageRemoval, Providers
 from iarnet.runtime.local_health import loop_time
 from iarnet.sources.base import CommitPruning
 from iarnet.store.base import Clock, Store
+
+# As long as Temporal keeps the histories of its runs.
+_DELETED_APP_RETENTION = timedelta(days=30)
 
 
 @dataclass
@@ -89,8 +93,8 @@ class Pruner:
             for history in () if only_images else histories:
                 with state.report_problems(history.app.name):
                     await self._prune_history(state, history)
-            if not only_images and (count := await self._store.uploads.delete_unused(dry_run=dry_run)):
-                state.items.append(PrunedItem(kind="upload", count=count))
+            if not only_images:
+                await self._prune_unowned_records(state)
         return PruneReport(
             node=self._node,
             items=tuple(state.items[:MAX_PRUNED_ITEMS]),
@@ -180,6 +184,13 @@ class Pruner:
         state.items += [PrunedItem(kind=kind, app=app, count=count) for kind, count in counts.items() if count]
         if count := await self._sources.prune_commits(app, keep, dry_run=state.dry_run):
             state.items.append(PrunedItem(kind="commit", app=app, count=count))
+
+    async def _prune_unowned_records(self, state: _Pass) -> None:
+        before = self._clock() - _DELETED_APP_RETENTION
+        for app, counts in (await self._store.history.delete_abandoned(before, dry_run=state.dry_run)).items():
+            state.items += [PrunedItem(kind=kind, app=app, count=count) for kind, count in counts.items() if count]
+        if count := await self._store.uploads.delete_unused(dry_run=state.dry_run):
+            state.items.append(PrunedItem(kind="upload", count=count))
 
 
 def _select_expired(

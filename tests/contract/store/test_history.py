@@ -1,10 +1,16 @@
 """Deleting the expired records of an application."""
 
+from datetime import timedelta
+
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, Revision
+from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.retention import ExpiredHistory
 from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.volume import VolumeRecord
+from tests.contract.store.builders import begin_input
+from tests.support.rollouts import build_rollout
 
 GIT = GitSource(url="https://example.org/shop.git")
 COMMITS = ("a" * 40, "b" * 40, "c" * 40)
@@ -51,3 +57,40 @@ async def test_deletes_nothing_once_a_newer_change_has_begun(store, clock):
     before = await describe(store, "shop")
     assert await store.history.delete_expired(EXPIRED.model_copy(update={"epoch": 2}), dry_run=False) == {}
     assert await describe(store, "shop") == before
+
+
+async def test_deletes_a_finished_rollout_with_its_deployment(store, clock):
+    await fill(store, clock, "shop")
+    for number in (1, 2, 3):
+        await store.rollouts.start(build_rollout(id=f"shop.{number}"))
+    await store.history.delete_expired(EXPIRED.model_copy(update={"deployments": (1, 3)}), dry_run=False)
+    assert [(each.id, each.is_open) for each in await store.rollouts.list_rollouts("shop")] == [
+        ("shop.3", True),
+        ("shop.2", False),
+    ]
+
+
+async def test_deletes_the_old_history_of_a_deleted_app_without_data(store, clock):
+    async def record(app, cause):
+        await store.apps.create(app, GIT)
+        await store.events.add(AppEvent(time=clock(), app=app, kind="test", message=cause))
+        deployment = await store.deployments.begin(begin_input(app=app, cause=cause))
+        await store.deployments.finish(deployment.id, "succeeded", DeploymentProgress(app=app), None)
+        return deployment
+
+    await store.events.add(AppEvent(time=clock(), app="", kind="test", message="about the node"))
+    await record("running", "deploy")
+    await record("with-data", "delete")
+    await store.volumes.record([VolumeRecord(app="with-data", key="db/data", provider_id="memory", epoch=1)])
+    last = await record("old", "delete")
+    clock.advance(60)
+    await record("recent", "delete")
+    kept = {app: await describe(store, app) for app in ("", "running", "with-data", "recent")}
+    expected = {"old": {"deployment": 1, "event": len(await store.events.list("old"))}}
+    before = clock() - timedelta(seconds=30)
+    assert await store.history.delete_abandoned(before, dry_run=True) == expected
+    assert await store.history.delete_abandoned(before, dry_run=False) == expected
+    assert not any(await describe(store, "old"))
+    assert {app: await describe(store, app) for app in kept} == kept
+    again = await record("old", "deploy")
+    assert (again.number, again.epoch) == (last.number + 1, last.epoch + 1)

@@ -97,18 +97,21 @@ async def test_hostile_text_is_stored_and_kept_out_of_event_messages(store):
 
 
 async def test_peer_is_not_stored_if_its_event_cannot_be(store, monkeypatch):
-    monkeypatch.setattr(peers, "prune_peer_events", lambda _: 1 / 0)
+    monkeypatch.setattr(peers, "insert_events", lambda *_: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         await store.peers.record("here", [build_peer("a")])
     assert (await store.peers.list_peers("here"), await list_kinds(store), await store.events.list()) == ([], [], [])
 
 
-async def test_only_peer_events_are_pruned(store, clock, monkeypatch):
-    monkeypatch.setattr(events, "MAX_PEER_EVENTS", 2)
+async def test_node_events_are_limited_except_for_membership_changes(store, clock, monkeypatch):
+    monkeypatch.setattr(events, "MAX_NODE_EVENTS", 2)
     await store.events.add(AppEvent(time=clock(), app="shop", kind="app.created", message=""))
-    await store.events.add(AppEvent(time=clock(), app="", kind="network.node_revoked", message='"kind":"peer.'))
+    await store.events.add(AppEvent(time=clock(), app="", kind="network.node_revoked", message=""))
     await store.peers.record("here", [build_peer(name) for name in "abcd"])
     assert [event.data.get("peer_name") for event in await store.events.list()] == [None, None, "c", "d"]
+    for message in ('"kind":"network.', "second", "third"):
+        await store.events.add(AppEvent(time=clock(), app="", kind="lease.granted", message=message))
+    assert [event.message for event in await store.events.list()] == ["", "", "second", "third"]
 
 
 async def test_cursor_outside_the_feed_resynchronizes(store, monkeypatch):
