@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
+from weakref import WeakValueDictionary
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -123,7 +124,7 @@ class GitSourceStore:
         self._recall = recall
         self._uploads = uploads
         self._find_limit = find_limit
-        self._locks: dict[str, asyncio.Lock] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._source_cache: dict[tuple[str, GitSource, str], SourceSnapshot] = {}
 
     async def resolve(self, git: GitSource) -> str:

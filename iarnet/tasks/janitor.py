@@ -2,9 +2,9 @@
 
 import asyncio
 import time
-from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -40,7 +40,7 @@ class TaskJanitor:
         self._store = store
         self._providers = providers
         self._owner = owner
-        self._release_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._release_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._scheduled: dict[str, asyncio.Task[None]] = {}
         self._used_at: dict[str, float] = {}
         self._collection_due_at: dict[str, float] = {}
@@ -48,7 +48,7 @@ class TaskJanitor:
 
     async def wait_for_release(self, provider_id: str) -> None:
         """Wait while a provider's network is being removed. The caller's lease prevents any later removal."""
-        async with self._release_locks[provider_id]:
+        async with self._release_locks.setdefault(provider_id, asyncio.Lock()):
             return
 
     def schedule_cleanup(self, provider_id: str) -> None:
@@ -110,7 +110,7 @@ class TaskJanitor:
                     await provider.remove_managed_object(each, TASK_EPOCH)
                     if parse_own_volume_key(each.name):
                         await self._store.volumes.delete(TASK_APP, provider.info.id, [each.name])
-        async with self._release_locks[provider.info.id]:
+        async with self._release_locks.setdefault(provider.info.id, asyncio.Lock()):
             if (leases := await self._store.ledger.list_leases(provider.info.id, TASK_APP)) or busy:
                 await _remove_idle_networks(provider, objects, busy | {lease.project for lease in leases})
                 return

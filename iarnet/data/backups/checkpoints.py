@@ -10,6 +10,7 @@ from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -46,7 +47,7 @@ class CheckpointStore:
     _has_searched: bool = field(default=False, init=False)
     _paused_until: dict[_Target, float] = field(default_factory=dict, init=False)
     _users: Counter[_Target] = field(default_factory=Counter, init=False)
-    _gates: defaultdict[_Target, asyncio.Lock] = field(default_factory=lambda: defaultdict(asyncio.Lock), init=False)
+    _gates: WeakValueDictionary[_Target, asyncio.Lock] = field(default_factory=WeakValueDictionary, init=False)
 
     async def write(self, task: Task, archive: AsyncIterable[bytes]) -> StoredStream:
         """Store an archive in the task's target."""
@@ -89,7 +90,7 @@ class CheckpointStore:
     async def _use(self, task: Task) -> AsyncIterator[_Target]:
         """Keep deletions out of the task's target, because restic does not protect a reader from them."""
         target = task.project, task.spec.checkpoint_target or ""
-        async with self._gates[target]:
+        async with self._gates.setdefault(target, asyncio.Lock()):
             self._users[target] += 1
         try:
             yield target
@@ -117,7 +118,7 @@ class CheckpointStore:
             self._snapshots[target] = found
         if not (unused := await self._select_unused(found)) or await is_target_busy(self.store, *target):
             return
-        async with self._gates[target]:
+        async with self._gates.setdefault(target, asyncio.Lock()):
             deadline = loop_time() + _IDLE_WAIT_S
             while self._users[target] and loop_time() < deadline:  # noqa: ASYNC110 - it is rare, and bounded
                 await asyncio.sleep(_IDLE_POLL_S)

@@ -194,6 +194,8 @@ class StandbyService:
                 passes[f"adopt {name} {claim.epoch}"] = partial(self._take_over, claim)
         self._lost_at = {key: self._lost_at.get(key, loop_time()) for key in lost}
         self._failures = {key: text for key, text in self._failures.items() if key in lost or key[1] in clients}
+        self._asked = set(filter(self._context.table.find, self._asked))
+        self._confirmed = set(filter(self._context.table.find, self._confirmed))
         return passes
 
     async def _use_member(self, node_id: str) -> float | None:

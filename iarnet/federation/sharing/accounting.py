@@ -1,10 +1,10 @@
 """The capacity and host ports of other members' applications, in the same ledger as this node's own."""
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 from datetime import timedelta
 from ipaddress import ip_address, ip_network
+from weakref import WeakValueDictionary
 
 from iarnet.errors import (
     InsufficientCapacity,
@@ -53,7 +53,7 @@ class PeerAccounting:
         self._policy = policy
         self._clock = clock
         # All calls of a peer arrive at this process. The ledger's transaction orders them with local deployments.
-        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def reserve(self, lease: PeerLease, spec: InstanceSpec, *, exists: bool = False) -> Lease:
         """Hold an instance's resources for 60 s, unless they are held already, and return its entry.
@@ -163,7 +163,7 @@ class PeerAccounting:
         storage = Resources(storage_bytes=entry.resources.storage_bytes)
         released = {"device_needs": DeviceNeeds(), "devices": (), "memory_headroom_bytes": 0}
         kept = entry.model_copy(update={"resources": storage, **released})
-        async with self._locks[lease.scope.origin_id]:
+        async with self._locks.setdefault(lease.scope.origin_id, asyncio.Lock()):
             if entry in await self.list_entries(lease):  # the lease may have ended
                 await self._store.ledger.reserve([kept], {entry.provider_id: _UNLIMITED})
         self._announce_release()
@@ -190,7 +190,7 @@ class PeerAccounting:
 
     async def release_all(self, lease: PeerLease) -> None:
         """Release everything that a lease holds."""
-        async with self._locks[lease.scope.origin_id]:
+        async with self._locks.setdefault(lease.scope.origin_id, asyncio.Lock()):
             await self._store.ledger.release([entry.id for entry in await self.list_entries(lease)])
         self._announce_release()
         await self._store.ledger.release_ports(lease.ledger_app)
@@ -252,7 +252,7 @@ class PeerAccounting:
         wanted = {f"{holder}/{port}/{transport}": (port, transport) for port, transport in ports}
         for port, _ in ports:
             self.require_publishable(port)
-        async with self._locks[lease.scope.origin_id]:
+        async with self._locks.setdefault(lease.scope.origin_id, asyncio.Lock()):
             held = {key for _, key in await ledger.list_app_ports(app)}
             kept = {key for key in held if not key.startswith(f"{holder}/")} | wanted.keys()
             if len(kept) > _MAX_HOST_PORTS:
@@ -311,7 +311,7 @@ class PeerAccounting:
     async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> Lease:
         provider_id = lease.scope.provider_id
         state = await self.get_state(provider_id)
-        async with self._locks[lease.scope.origin_id]:
+        async with self._locks.setdefault(lease.scope.origin_id, asyncio.Lock()):
             held = await self.list_origin_entries(lease.scope.origin_id)
             for each in held:
                 if each.preemption and each.id in (entry.id, entry.parent):

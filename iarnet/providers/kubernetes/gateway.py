@@ -2,9 +2,9 @@
 
 import asyncio
 from base64 import b64decode
-from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -106,7 +106,7 @@ class KubernetesGateway:
         self._secrets = secrets
         self._load_balancer_timeout_s = load_balancer_timeout_s
         self._provider_id = cluster.provider_id
-        self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._leaving: dict[str, set[str]] = {}
         self._errors: dict[str, dict[str, str]] = {}
         self._domain_errors: dict[str, dict[str, str]] = {}
@@ -122,7 +122,7 @@ class KubernetesGateway:
         if provider_id != self._provider_id:
             return
         self._can_read_nodes = True
-        async with self._locks[app]:
+        async with self._locks.setdefault(app, asyncio.Lock()):
             before = await self._list_services(app)
             endpoints = await self._store.traffic.list_endpoints(app, provider_id)
             known = {service.component: service.address for service in before}
@@ -147,7 +147,7 @@ class KubernetesGateway:
             return
         with self._translate_errors():
             await admit_pods(self._cluster, instance.name)
-        async with self._locks[instance.app]:
+        async with self._locks.setdefault(instance.app, asyncio.Lock()):
             self._leaving.get(instance.app, set()).discard(instance.name)
             if any(service.component == instance.component for service in await self._list_services(instance.app)):
                 fields = instance.model_dump(include={"app", "component", "provider_id", "revision"})
@@ -221,7 +221,7 @@ class KubernetesGateway:
 
     async def apply(self, app: str) -> None:
         """Make an app's objects match the store and `select_backends`. This costs no request if they already do."""
-        async with self._locks[app]:
+        async with self._locks.setdefault(app, asyncio.Lock()):
             await self._apply(app)
 
     async def read_pod_traffic(self, app: str) -> PodTraffic:
@@ -278,7 +278,7 @@ class KubernetesGateway:
                 where=self._provider_id,
                 hint=GATEWAY_POD_HINT,
             )
-        async with self._locks[app]:
+        async with self._locks.setdefault(app, asyncio.Lock()):
             known = self._domain_errors.get(app, {})
             refusals = await self._apply(app)
         for host, refusal in refusals.items():
@@ -351,9 +351,10 @@ class KubernetesGateway:
             with self._collect_refusal(host, refusals):
                 await objects.apply(pair)
         waiting = {host: "" for host, pair in ingresses.items() if not pair}
-        self._domain_errors[app] = (
-            waiting | unusable | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
-        )
+        if errors := waiting | unusable | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}:
+            self._domain_errors[app] = errors
+        else:
+            self._domain_errors.pop(app, None)
         return refusals
 
     async def _has_job_runs(self, app: str) -> bool:
@@ -490,7 +491,8 @@ class KubernetesGateway:
     async def _list_specs(self, app: str) -> list[InstanceSpec]:
         """Return the specs of the app's instances, and forget the leaving instances that are gone."""
         names = [row.name for row in await self._store.instances.list(app, self._provider_id)]
-        self._leaving.get(app, set()).intersection_update(names)
+        if leaving := self._leaving.pop(app, set()).intersection(names):
+            self._leaving[app] = leaving
         return [spec for spec in await asyncio.gather(*map(self._store.instances.get_spec, names)) if spec]
 
     async def _list_apps(self) -> set[str]:

@@ -10,10 +10,10 @@ import shutil
 import struct
 import tempfile
 import time
-from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
+from weakref import WeakValueDictionary
 
 from iarnet.errors import IarnetError, ImageUnavailable
 from iarnet.sources.base import Downloader, RemoteSource
@@ -60,13 +60,13 @@ class DiskImages:
         self._directory = directory
         self._cache = cache
         self._downloader = downloader
-        self._downloads: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._downloads: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def ensure(self, reference: str) -> None:
         """Download the image if it is a URL and not cached, and check it. Raises `ImageUnavailable`."""
         if match := _URL.fullmatch(reference):
             url, digest = match[1], match[2].lower()
-            async with self._downloads[digest]:
+            async with self._downloads.setdefault(digest, asyncio.Lock()):
                 if not (self._cache / digest).exists():
                     await self._download(url, digest)
         await asyncio.to_thread(self.find, reference)

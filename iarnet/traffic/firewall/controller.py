@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final
+from weakref import WeakValueDictionary
 
 import structlog
 from pydantic import ValidationError
@@ -129,7 +130,7 @@ class FirewallController:
         self._providers = providers
         self._gateways = gateways
         self._local_id = local_id
-        self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._filters: dict[str, dict[str, object]] = defaultdict(dict)
         self._observed: dict[str, tuple[int, float]] = {}
         self._clients = ClientProviders(store, start_change) if start_change else None
@@ -169,7 +170,7 @@ class FirewallController:
         if is_filtered and capabilities.native_services:
             await self._gateways.get(provider_id).refresh(spec.app, _REFRESH_TIMEOUT_S)
         elif is_filtered:
-            async with self._locks[provider_id]:
+            async with self._locks.setdefault(provider_id, asyncio.Lock()):
                 self._filters[provider_id].pop(spec.app, None)  # the host may have restarted
                 if error := (await self._apply(spec.app, provider_id, provider, is_starting=True)).get(_EGRESS):
                     raise error
@@ -190,7 +191,7 @@ class FirewallController:
         info = provider.info
         if self._clients:
             await self._clients.await_services(rule.app, info)
-        async with self._locks[info.id]:
+        async with self._locks.setdefault(info.id, asyncio.Lock()):
             error = (await self._apply(rule.app, info.id, provider)).get(rule.id)
         layout = await load_layout(self._store, rule.app, [rule])
         if layout.hosts and (info.id not in layout.hosts or isinstance(error, ProviderRefused)):
@@ -235,7 +236,7 @@ class FirewallController:
         # Targets come first, because the egress filter of a source admits only the links that are stored.
         for app in sorted(apps, key=lambda app: (app not in current, app)):
             try:
-                async with self._locks[provider_id]:
+                async with self._locks.setdefault(provider_id, asyncio.Lock()):
                     errors = await self._apply(app, provider_id, provider)
                 is_complete &= all(isinstance(error, ProviderRefused) for error in errors.values())
             except IarnetError as error:

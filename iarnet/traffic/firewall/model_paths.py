@@ -8,11 +8,11 @@ adopter serves its own in its own scope on that machine, and links the client's 
 """
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Address
+from weakref import WeakValueDictionary
 
 from iarnet.errors import GatewayUnavailable, IarnetError, NotFound
 from iarnet.models.app_traffic import imported_name
@@ -76,7 +76,7 @@ class ModelPaths:
             revision=1,
             address=derive_router_address(owner),
         )
-        self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._router_lock = asyncio.Lock()
 
     @property
@@ -117,7 +117,7 @@ class ModelPaths:
             created_at=self._clock(),
             created_by="",
         )
-        async with self._locks[id]:
+        async with self._locks.setdefault(id, asyncio.Lock()):
             rules = {rule.id: rule} | {each.id: each for each in await self._list_rules(id)}
             await self._apply(serving, [*rules.values()])
         await self._await_router()
@@ -168,7 +168,7 @@ class ModelPaths:
         return _REVIEW_INTERVAL_S
 
     async def _review(self, provider_id: str) -> float:
-        async with self._locks[provider_id]:
+        async with self._locks.setdefault(provider_id, asyncio.Lock()):
             rules = await self._list_rules(provider_id)
             used = [rule for rule in rules if await self._is_used(rule, provider_id)]
             if provider := next((each for each in self._providers.all() if each.info.id == provider_id), None):

@@ -5,6 +5,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING, Protocol, TypeVar
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -80,7 +81,7 @@ class ClusterGateway:
         self._find_pod_problem = find_pod_problem
         self._load_tunnels = load_tunnels
         self._tunnels: PodTunnels | None = None
-        self._locks: dict[str, asyncio.Lock] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._queued: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._refusals: dict[str, tuple[float, GatewayRefused]] = {}

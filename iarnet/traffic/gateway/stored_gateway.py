@@ -3,6 +3,7 @@
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -34,7 +35,7 @@ class StoredGateway(ABC):
         self._mesh = mesh
         self._waiter = EndpointWaiter(self.endpoint_loads)
         self._state = TrafficConfigState()
-        self._locks: dict[str, asyncio.Lock] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._version: int | None = None
         self._rejected: dict[str, tuple[AppTrafficConfig, str]] = {}
 

@@ -118,3 +118,13 @@ def test_required_entries_are_at_the_top_level() -> None:
     packages = (f"{name}/__init__.py" for name in ("workflows", "activities", "workers", "api", "tests"))
     assert [path for path in (*files, *packages) if not (ROOT / path).is_file()] == []
     assert [path for package in PACKAGES for path in (ROOT / package).rglob("*.proto")] == []
+
+
+def test_locks_by_key_disappear_with_their_last_user() -> None:
+    found = [
+        f"{path}:{node.lineno}"
+        for path, tree in parse_product().items()
+        for node in ast.walk(tree)
+        if isinstance(node, ast.AnnAssign) and re.search(r"dict\[.*Lock\]", ast.unparse(node.annotation))
+    ]
+    assert found == [], "use a WeakValueDictionary"

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, reduce
 from typing import NamedTuple, Protocol
+from weakref import WeakValueDictionary
 
 import httpx
 
@@ -135,7 +136,7 @@ class PodTunnels:
         self._samplers: dict[str, dict[str, TrafficSampler]] = {}
         self._described_at: dict[str, float] = {}
         self._stopping: set[str] = set()
-        self._locks: dict[str, asyncio.Lock] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def describe(self, app: str) -> TunnelGateway:
         """Start an app's pod, and return how other gateways reach and recognize it. Repeating it costs no request.
