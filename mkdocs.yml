@@ -120,6 +120,7 @@ nav:
       - Maintain:
           - how-to/recover-an-application.md
           - how-to/back-up-a-node.md
+          - how-to/upgrade.md
           - how-to/drain-a-provider.md
           - how-to/high-availability.md
           - how-to/adopt-an-application.md

@@ -44,6 +44,7 @@ IarnetError
 ├── IdentityProviderError 502
 ├── Cancelled 409
 ├── Incident 500
+├── UpgradeFailed 500
 ├── StoreUnavailable 503 (retryable)
 └── PrerequisiteMissing 503
 """
@@ -520,6 +521,10 @@ class Cancelled(IarnetError):
 
 class Incident(IarnetError):
     """An unexpected internal error. `where` is the incident ID under which the node logged the traceback."""
+
+
+class UpgradeFailed(IarnetError):
+    """A node does not run the version that it was to be upgraded to."""
 
 
 class StoreUnavailable(IarnetError):

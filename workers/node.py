@@ -72,7 +72,7 @@ from workers.wiring.tasks import wire_tasks
 from workers.wiring.traffic import wire_traffic
 from workers.wiring.versioning import wire_versioning
 
-_WIRING_FUNCTIONS = (
+WIRING_FUNCTIONS = (
     wire_planning,
     wire_scheduling,
     wire_access,
@@ -241,7 +241,7 @@ async def _lead(
     log.info("leading", epoch=term.fence.epoch, process=process.leadership.process.name)
     local = await open_local_adapters(stack, process, term)
     node = await open_node_adapters(stack, local, await _connect_temporal(stack, settings, term.fence.epoch))
-    domains = [wire(node) for wire in _WIRING_FUNCTIONS]
+    domains = [wire(node) for wire in WIRING_FUNCTIONS]
     await enter_stage(stack, node.runner, domains, "process")
     await _attach_providers(stack, node, extra_providers)
     await _start_workers(stack, node, domains)

@@ -627,12 +627,14 @@ def _load_node() -> Command:
         temporal,
         temporal_rebuild,
         top,
+        upgrade,
     )
 
     return Group(
         "Install, inspect, maintain and back up a node.",
         {
             "install": install.install_node,
+            "upgrade": upgrade.upgrade_nodes,
             "uninstall": install.uninstall_node,
             "show": host.show_node_info,
             "logs": host.show_node_logs,

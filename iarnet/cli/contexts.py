@@ -41,10 +41,11 @@ class Context(BaseModel):
 
 
 class Contexts(BaseModel):
-    """The content of the file."""
+    """The content of the file. `servers` has the SSH destinations of installed nodes, by node ID."""
 
     current: str = LOCAL_CONTEXT
     contexts: dict[str, Context] = {}
+    servers: dict[str, str] = {}
 
     def get(self, name: str) -> Context:
         """Return a stored context, or raise `NotFound`."""

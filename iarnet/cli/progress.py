@@ -17,7 +17,7 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession
 from iarnet.errors import Cancelled, IarnetError, NodeUnreachable, error_from_details
 
-_RECONNECT_TIMEOUT_S, _RECONNECT_DELAY_S = 60.0, 1.0
+_RECONNECT_TIMEOUT_S, _RECONNECT_DELAY_S = 180.0, 1.0  # an upgrade may take as long
 T = TypeVar("T")
 
 
@@ -115,7 +115,7 @@ def _render_until_done(session: CliSession, run: schemas.RunAccepted, renderer: 
 
 
 def stream_with_reconnect(session: CliSession, connect: Callable[[], Iterator[T]]) -> Iterator[T]:
-    """Yield a run's updates, reconnecting for up to a minute, because a restarted node resumes the run."""
+    """Yield a run's updates, reconnecting for up to three minutes, because a restarted node resumes the run."""
     lost_at = 0.0
     while True:
         try:

@@ -68,6 +68,10 @@ class AdvertisedProvider(Value):
     device_share: DeviceCounts = Field(default={}, description="The most devices, except GPUs, for one member.")
 
 
+UPGRADE_GRACE_S = 180.0
+"""How long members wait for a node that has left for an upgrade, before they treat it as any stopped node."""
+
+
 class NodeInfo(Value):
     """The description that a node advertises.
 
@@ -75,6 +79,7 @@ class NodeInfo(Value):
     `host:port` at which an admin node issues certificates. A node without remote access advertises no providers
     and no `supported_models`, which are the AI models that have a ready replica and are offered to members.
     `ca_id` names the CA of a member's certificate, and `recovery_key_id` the key that it lets rotate that CA.
+    `is_upgrading` is set only when the node leaves, if it expects to return with another version.
     """
 
     id: _Text
@@ -88,6 +93,7 @@ class NodeInfo(Value):
     mode: NodeMode = "Slave"
     allow_remote_access: bool = True
     version: _Text = ""
+    is_upgrading: bool = False
     resources: Resources = Resources()
     load: NodeLoad = NodeLoad()
     supported_models: SupportedModels = ()

@@ -15,7 +15,7 @@ from typing import IO, Literal
 
 from iarnet.errors import Forbidden, IarnetError, InvalidInput, NodeUnreachable, PrerequisiteMissing, Unauthorized
 
-Action = Literal["inspect", "install", "uninstall", "engine"]
+Action = Literal["inspect", "inspect-node", "install", "upgrade", "uninstall", "engine"]
 
 _DESTINATION = re.compile(
     r"(?:ssh://)?(?P<user>\w[\w.-]*@)?(?:(?P<name>\w[\w.-]*)|\[(?P<ip>[\da-fA-F:.]+)\])(?::(?P<port>\d{1,5}))?",
@@ -30,6 +30,11 @@ _OPTIONS = ("-T", "-oConnectTimeout=20", "-oServerAliveInterval=15", "-oRemoteCo
 _SSH_FAILED = 255
 _TIMEOUT_S = 30.0
 _REPEAT_HINT = "Run the same command again. It continues where it stopped."
+
+
+def read_release_switch() -> dict[str, bytes]:
+    """Return the program that the action `upgrade` installs, by its name."""
+    return {"release_switch.py": Path(__file__).with_name("release_switch.py").read_bytes()}
 
 
 class SshServer:

@@ -25,13 +25,19 @@ def upgrade():
 """
 
 
+def render_migration(statement: str, *, is_compatible: bool = True) -> tuple[str, str]:
+    """Return the revision and the script of a further migration, which runs a line of Python."""
+    head = schema_upgrade.HEAD_REVISION
+    revision = f"{int(head[:4]) + 1}" + (f"_from_{head[:4]}" if is_compatible else "")
+    return revision, _SCRIPT.format(revision=revision, head=head, statement=statement)
+
+
 @contextmanager
 def add_migration(directory: Path, statement: str) -> Iterator[str]:
     """Give this process one more migration, which runs a line of Python, and yield its compatible revision."""
-    head = schema_upgrade.HEAD_REVISION
-    revision = f"{int(head[:4]) + 1}_from_{head[:4]}"
+    revision, script = render_migration(statement)
     copy = shutil.copytree(alembic_runner.MIGRATIONS_DIR, directory / "migrations")
-    (copy / "versions" / "added.py").write_text(_SCRIPT.format(revision=revision, head=head, statement=statement))
+    (copy / "versions" / "added.py").write_text(script)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(alembic_runner, "MIGRATIONS_DIR", copy)
         patch.setattr(schema_upgrade, "HEAD_REVISION", revision)

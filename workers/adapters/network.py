@@ -25,6 +25,7 @@ from iarnet.network.discovery import check_static_addresses, run_discovery
 from iarnet.network.membership.service import Membership
 from iarnet.network.peer_sink import open_peer_sink
 from iarnet.runtime.fence import Fence
+from iarnet.runtime.release_switch import UPGRADE_MARKER
 from iarnet.store.base import Store
 from workers.adapters.identity import NodeIdentity
 from workers.adapters.membership import open_membership
@@ -100,6 +101,7 @@ class NetworkService:
         self.advertised_address = ""
         self._on_membership_change = on_membership_change
         self._fence = fence
+        self._is_upgrading = False
         self._settings = settings
         self._store = store
         self._sink = sink
@@ -157,6 +159,7 @@ class NetworkService:
         )
         return info.model_copy(
             update={"name": membership.name, "ca_id": membership.ca_id, "recovery_key_id": membership.recovery_key_id}
+            | {"is_upgrading": self._is_upgrading}
         )
 
     async def add_peer(self, address: str) -> Peer:
@@ -198,6 +201,9 @@ class NetworkService:
     async def announce_departure(self) -> None:
         """Tell the other members that this node stops on purpose, unless it may have another leader."""
         if self._member_mode and self._fence.is_current:
+            self._is_upgrading = (self._settings.data_dir / UPGRADE_MARKER).exists()
+            if self._is_upgrading:
+                self._member_mode.publish(await self.describe_node())
             await self._member_mode.engine.leave()
 
     async def _run_mode(self, credentials: NodeCredentials | None) -> IarnetError | None:

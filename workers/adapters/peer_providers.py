@@ -12,7 +12,7 @@ from temporalio.service import RPCError
 
 from iarnet.errors import IarnetError
 from iarnet.federation.sharing.controllers import ControlTable
-from iarnet.models.network import LIVE_STATUSES, Peer
+from iarnet.models.network import LIVE_STATUSES, UPGRADE_GRACE_S, Peer
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.sharing import join_remote_id
 from iarnet.monitoring.registry import ProviderMonitorRegistry
@@ -230,8 +230,12 @@ class PeerProviderSupervisor:
             return
         problem = f"Node {peer.info.name} is {peer.status}." if peer else _FORGOTTEN
         if peer and peer.status == "left" and not is_lost:
-            # A node that stops on purpose may be restarting, so the monitor's grace period applies.
-            provider.connection.set_problem(f"Node {peer.info.name} has stopped.")
+            remaining_s = UPGRADE_GRACE_S - (self._clock() - peer.last_seen).total_seconds()
+            if peer.info.is_upgrading and remaining_s > 0:
+                provider.connection.expect_return(f"Node {peer.info.name} is being upgraded.", remaining_s)
+            else:
+                # A node that stops on purpose may be restarting, so the monitor's grace period applies.
+                provider.connection.set_problem(f"Node {peer.info.name} has stopped.")
             return
         health = ProviderHealth(reachable=False, problem=problem, hint="See `iarnet network peers ls`.")
         if provider.info.is_revoked:

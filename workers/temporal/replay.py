@@ -1,10 +1,10 @@
 """Replays workflow histories to check that the current code is compatible with them."""
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 
-from temporalio.client import Client
+from temporalio.client import Client, WorkflowExecution, WorkflowHistory
 from temporalio.service import RPCError, RPCStatusCode
-from temporalio.worker import Replayer
+from temporalio.worker import Replayer, WorkflowReplayResult
 
 from iarnet.errors import NotFound
 from iarnet.models.workflow_io import ReplayReport
@@ -45,6 +45,22 @@ async def replay_workflow(
         raise
     replayer = create_replayer(workflows)
     result = await replayer.replay_workflow(history, raise_on_replay_failure=False)
-    difference = str(result.replay_failure) if result.replay_failure else ""
-    run = history.run_id or run_id or ""
-    return ReplayReport(workflow_id=workflow_id, run_id=run, same=not difference, difference=difference)
+    return _build_report(result)
+
+
+async def replay_workflows(client: Client, runs: Sequence[WorkflowExecution]) -> list[ReplayReport]:
+    """Replay runs against the current code, with one history in memory at a time. Raises `RPCError`."""
+
+    async def fetch_histories() -> AsyncIterator[WorkflowHistory]:
+        for run in runs:
+            yield await client.get_workflow_handle(run.id, run_id=run.run_id).fetch_history()
+
+    async with create_replayer().workflow_replay_iterator(fetch_histories()) as results:
+        return [_build_report(result) async for result in results]
+
+
+def _build_report(result: WorkflowReplayResult) -> ReplayReport:
+    history, difference = result.history, str(result.replay_failure) if result.replay_failure else ""
+    return ReplayReport(
+        workflow_id=history.workflow_id, run_id=history.run_id, same=not difference, difference=difference
+    )

@@ -18,7 +18,7 @@ from iarnet.cli.commands.login import end_session
 from iarnet.cli.commands.node import ConfigOptions
 from iarnet.cli.contexts import LOCAL_CONTEXT, Context, StoredCredential, validate_context_name
 from iarnet.cli.install.package import read_package
-from iarnet.cli.install.plan import decode_output, plan_installation
+from iarnet.cli.install.plan import decode_output, find_release, plan_installation
 from iarnet.cli.session import CliSession, get_session
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings, parse_config_flags
@@ -35,7 +35,11 @@ from iarnet.runtime.console_link import format_sign_in_link
 from iarnet.runtime.ssh_server import SshServer
 
 _JOIN_TIMEOUT_S = 30
-_WAIT_STEP = {"wait": "Wait for another installation on this server"}
+WAIT_STEP = {"wait": "Wait for another installation on this server"}
+PackageOption = Annotated[
+    Path | None,
+    typer.Option(metavar="FILE", exists=True, help="The node's wheel. Defaults to the one beside the client's."),
+]
 _DestinationArgument = Annotated[
     str,
     typer.Argument(metavar="USER@HOST", help="The server, as for ssh. Append :PORT if needed.", show_default=False),
@@ -49,32 +53,32 @@ def install_node(
         str | None, typer.Option(metavar="DOMAIN", help="Base domain. Point *.DOMAIN at the server first.")
     ] = None,
     join: Annotated[bool, typer.Option("--join", help="Join the network of the selected node.")] = False,
-    package: Annotated[
-        Path | None,
-        typer.Option(metavar="FILE", exists=True, help="The node's wheel. Defaults to the one beside the client's."),
-    ] = None,
+    package: PackageOption = None,
     option: ConfigOptions = None,
     yes: YesOption = False,
 ) -> None:
     """Install a node on a Debian or Ubuntu server over SSH.
 
-    It shows its plan first, and signs you in. Repeat it to finish an interrupted installation, to change settings,
-    or to install a new version. Applications keep running.
+    It shows its plan first, and signs you in. Repeat it to finish an interrupted installation or to change
+    settings. Applications keep running, and the node keeps its version.
     """
     session = get_session(ctx)
     if not join:
-        _reject_node_selection(session)
+        reject_node_selection(session, "with --join")
     texts = [*(option or ()), *([] if domain is None else [f"base_domain={domain}"])]
     options = parse_key_values(texts, "--option", example="node_name=rack-1")
     parse_config_flags(options)
     server, wheel = SshServer(destination), read_package(package)
     facts = server.run("inspect")
     plan = plan_installation(facts, wheel, host=server.host, options=options)
+    if package and "kept" in plan.steps:
+        hint = f"Run `iarnet node upgrade {destination} --package {package}`, or remove the option."
+        raise Conflict(f"The server already has IARNet {find_release(facts)}.", where="--package", hint=hint)
     steps = plan.steps | ({"join": _plan_join(session.client, plan.settings, facts)} if join else {})
     _confirm(session, f"{destination} ({facts['system']})", [*steps.values()], yes=yes)
 
     def show_step(name: str) -> None:
-        if text := (steps | _WAIT_STEP).get(name):
+        if text := (steps | WAIT_STEP).get(name):
             session.output.print_note(f"==> {re.split(', |: ', text)[0]}")
 
     reports = server.run("install", plan.files, show_step)
@@ -82,6 +86,9 @@ def install_node(
         _require_own_context(session, plan.settings, reports)
     name, client = _sign_in(session, plan.settings, reports, selects=not join)
     failures = _check_node(session, client, plan.settings, reports)
+    node_id = client.get("node")["id"]
+    with session.context_file.edit() as contexts:
+        contexts.servers[node_id] = destination
     result = {"node": plan.settings.node_name, "context": name, "server": client.address}
     if join:
         show_step("join")
@@ -100,7 +107,7 @@ def uninstall_node(ctx: typer.Context, destination: _DestinationArgument, yes: Y
     Installing it again brings back its applications and its membership.
     """
     session = get_session(ctx)
-    _reject_node_selection(session)
+    reject_node_selection(session, "to other commands")
     server = SshServer(destination)
     facts = server.run("inspect")
     if not facts["installed"]:
@@ -117,10 +124,11 @@ def uninstall_node(ctx: typer.Context, destination: _DestinationArgument, yes: Y
     session.output.print_result(result, f"Removed IARNet from {server.host}. Its data remains in {facts['data']}.")
 
 
-def _reject_node_selection(session: CliSession) -> None:
+def reject_node_selection(session: CliSession, condition: str) -> None:
+    """Raise `InvalidInput` if an option selects a node. It applies only under `condition`."""
     if session.context or session.server or session.token or session.config or session.data_dir:
         hint = "Remove the option. To name or configure a new node, pass `-o node_name=NAME` or another key."
-        raise InvalidInput("An option that selects a node applies only with --join.", where="node", hint=hint)
+        raise InvalidInput(f"An option that selects a node applies only {condition}.", where="node", hint=hint)
 
 
 def _confirm(session: CliSession, subject: str, steps: list[str], *, yes: bool) -> None:

@@ -41,12 +41,22 @@ def start_node(
     peer_listen_addr: _PeerListenOption = None,
     initial_peers: _PeersOption = None,
     option: ConfigOptions = None,
+    trial: Annotated[
+        bool, typer.Option("--trial", help="Migrate the store, check that this version can run the node, and exit.")
+    ] = False,
 ) -> None:
     """Start a node in the foreground.
 
     Ctrl-C, SIGTERM or `iarnet down` stops the node; deployed applications keep running.
     """
-    _run_role(get_session(ctx), "node", _config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
+    session, flags = get_session(ctx), _config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option)
+    if not trial:
+        return _run_role(session, "node", flags)
+    loaded = load_node_settings(session, flags, is_starting=True)
+    with _pause_gc():
+        from workers.trial import run_trial
+
+    return run_trial(loaded, session.environ)
 
 
 def start_api_server(ctx: typer.Context, listen_addr: _ListenOption = None, option: ConfigOptions = None) -> None:

@@ -13,7 +13,7 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict, NodeUnreachable, NotFound
 
-_POLL_INTERVAL_S, _RECONNECT_TIMEOUT_S = 1.0, 60.0
+_POLL_INTERVAL_S, _RECONNECT_TIMEOUT_S = 1.0, 180.0
 _RESTING_STATUSES = ("awaiting-approval", "switched", "promoted", "rolled-back", "superseded")
 _LIST_COLUMNS = ("id", "revision", "stable", "components", "status", "reason")
 _RESPONSE_COLUMNS = ("component", "revision", "traffic", "responses", "errors", "p95", "analysis")

@@ -16,7 +16,8 @@ from iarnet import __version__
 from iarnet.errors import InvalidInput
 
 WHEEL_NAME = f"iarnet-{__version__}-py3-none-any.whl"
-_LOCK = f"iarnet-{__version__}.data/data/share/iarnet/requirements.lock"
+_LOCK = re.compile(r"iarnet-(\d+\.\d+\.\d[\w.+]*)\.data/data/share/iarnet/requirements\.lock", re.ASCII)
+_SCHEMA = "iarnet/store/schema_upgrade.py"
 _CONSOLE = "api/console/static/index.html"
 _PROJECT = "iarnet (pyproject.toml)"
 # `xds-protos` ships outdated copies of these packages' files.
@@ -26,11 +27,17 @@ _HINT = f"Run `make build` in IARNet's repository, and pass --package dist/{WHEE
 
 @dataclass(frozen=True)
 class NodePackage:
-    """The `files` to send by name. `release` identifies their content."""
+    """The `files` to send by name. `release` identifies their content. `schema` is its newest revision."""
 
     path: Path
     release: str
+    schema: str
     files: dict[str, bytes]
+
+    @property
+    def version(self) -> str:
+        """The version of IARNet."""
+        return self.release.partition("-")[0]
 
 
 def read_package(path: Path | None) -> NodePackage:
@@ -40,12 +47,15 @@ def read_package(path: Path | None) -> NodePackage:
         content = path.read_bytes()
         with zipfile.ZipFile(io.BytesIO(content)) as wheel:
             wheel.getinfo(_CONSOLE)
-            first, last = select_requirements(wheel.read(_LOCK).decode())
-    except (OSError, KeyError, zipfile.BadZipFile) as error:
-        message = f"This is not the wheel of a node of version {__version__} with its console."
+            (lock,) = filter(None, map(_LOCK.fullmatch, wheel.namelist()))
+            first, last = select_requirements(wheel.read(lock[0]).decode())
+            (schema,) = re.findall(r'^HEAD_REVISION = "(.+)"$', wheel.read(_SCHEMA).decode(), re.MULTILINE)
+    except (OSError, KeyError, ValueError, zipfile.BadZipFile) as error:
+        message = "This is not the wheel of a node with its console."
         raise InvalidInput(message, where=str(path), hint=_HINT) from error
-    files = {WHEEL_NAME: content, "requirements-1.txt": first.encode(), "requirements-2.txt": last.encode()}
-    return NodePackage(path, f"{__version__}-{hashlib.sha256(content).hexdigest()[:12]}", files)
+    name = WHEEL_NAME.replace(__version__, lock[1])
+    files = {name: content, "requirements-1.txt": first.encode(), "requirements-2.txt": last.encode()}
+    return NodePackage(path, f"{lock[1]}-{hashlib.sha256(content).hexdigest()[:12]}", schema, files)
 
 
 def select_requirements(lock: str) -> tuple[str, str]:

@@ -10,7 +10,6 @@ from typing import Any
 
 import yaml
 
-from iarnet import __version__
 from iarnet.cli.install.package import NodePackage
 from iarnet.config.locations import CONFIG_FILE_NAME
 from iarnet.config.sections import is_loopback
@@ -58,9 +57,11 @@ def plan_installation(
     files, steps = {"release": package.release.encode()}, {}
     if facts["packages"]:
         steps["packages"] = f"Install with apt: {facts['packages']}"
-    if not facts["program"].startswith(f"{_RELEASES}/{package.release}/"):
+    if not (installed := find_release(facts)):
         files |= package.files
-        steps["release"] = f"Install IARNet {__version__} and its Python dependencies, from {package.path}"
+        steps["release"] = f"Install IARNet {package.version} and its Python dependencies, from {package.path}"
+    elif installed != package.release:
+        steps["kept"] = f"Keep IARNet {installed}. `iarnet node upgrade` installs {package.release}"
     if changed := [key for key in layer if key not in existing or existing[key].value != layer[key].value]:
         files[CONFIG_FILE_NAME] = yaml.safe_dump(nest_config_layer(layer)).encode()
         values = ", ".join(f"{key}={mask_secrets(get_config_value(settings, key))}" for key in changed)
@@ -73,6 +74,12 @@ def plan_installation(
     steps["service"] = f"{verb} the service iarnet@iarnet, as the user iarnet in the group docker"
     steps["check"] = f"Check the node, and sign in at {settings.get_public_url(settings.api_address.port)}"
     return InstallPlan(settings, files, steps)
+
+
+def find_release(reports: Mapping[str, str]) -> str:
+    """Return the name of the release that a server runs, or "" if `iarnet node install` has set up none."""
+    program = reports["program"]
+    return program.split("/")[-3] if program.startswith(f"{_RELEASES}/") else ""
 
 
 def decode_output(reports: Mapping[str, str], name: str) -> str:
@@ -98,7 +105,7 @@ def _require_supported(facts: Mapping[str, str], host: str) -> None:
             "Replace it with Docker's or the system's package. Removing the snap deletes its containers and volumes."
         )
         raise PrerequisiteMissing("Docker is installed as a snap, which is not supported.", where=host, hint=hint)
-    if facts["program"] and not facts["program"].startswith(f"{_RELEASES}/"):
+    if facts["program"] and not find_release(facts):
         hint = "Keep using it with `iarnet login`, or stop it and remove /usr/local/bin/iarnet."
         raise Conflict(f"IARNet is already installed as {facts['program']}.", where=host, hint=hint)
 

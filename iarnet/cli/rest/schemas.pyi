@@ -5191,6 +5191,7 @@ class NodeInfo(TypedDict):
     mode: NotRequired[Literal['Master', 'Slave']]
     allow_remote_access: NotRequired[bool]
     version: NotRequired[str]
+    is_upgrading: NotRequired[bool]
     resources: NotRequired[Resources]
     load: NotRequired[NodeLoad]
     supported_models: NotRequired[list[str]]

@@ -18,7 +18,7 @@ from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.returning_members import can_use_member
 from iarnet.models.app import AppEvent
 from iarnet.models.control import ASK_WITNESS, ControlClaim, ControlEntry, Replacement, WitnessQuery, WitnessReply
-from iarnet.models.network import LIVE_STATUSES, Member, NodeInfo, Peer
+from iarnet.models.network import LIVE_STATUSES, UPGRADE_GRACE_S, Member, NodeInfo, Peer
 from iarnet.network.base import PeerMethods
 from iarnet.network.compatibility import (
     encode_request,
@@ -236,6 +236,8 @@ class StandbyService:
             return _RETRY_S
         entry = self._context.table.find(claim.key)
         grace_s = max(GRACE_S, self._adoption.read_patience_s(entry.record) if entry else 0)
+        if any(peer.info.id == claim.controller_id and peer.info.is_upgrading for peer in members):
+            grace_s = max(grace_s, UPGRADE_GRACE_S)
         # Each standby leaves the one before it time to succeed.
         delay_s = grace_s + GRACE_S * standbys.index(members[0].info.id)
         if (remaining_s := self._lost_at[claim.key] + delay_s - loop_time()) > 0:

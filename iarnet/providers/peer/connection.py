@@ -43,9 +43,13 @@ class PeerConnection:
         """Fail running and future calls with `problem`, or let calls pass again if it is empty."""
         self._problem = problem
         self._confirmed.set()
-        for wait in self._waits if problem else ():
-            if not wait.expired():
-                wait.reschedule(0)
+        self._interrupt_calls()
+
+    def expect_return(self, problem: str, within_s: float) -> None:
+        """Fail running calls with `problem`. Future ones first wait for `set_problem`, until `within_s` from now."""
+        self._problem, self._confirm_by = problem, asyncio.get_running_loop().time() + within_s
+        self._confirmed.clear()
+        self._interrupt_calls()
 
     async def wait_for_confirmation(self) -> None:
         """Return once gossip has reported on the peer, or has had the time to."""
@@ -95,6 +99,11 @@ class PeerConnection:
             raise self._unavailable_error() from None
         except IarnetError as error:
             raise translate_error(error, self.provider_id) from None
+
+    def _interrupt_calls(self) -> None:
+        for wait in self._waits if self._problem else ():
+            if not wait.expired():
+                wait.reschedule(0)
 
     def _unavailable_error(self) -> ProviderUnavailable:
         message = self._problem or f"Provider {self.provider_id} does not respond."

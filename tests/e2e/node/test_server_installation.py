@@ -53,7 +53,7 @@ def test_each_fault_is_explained_and_the_next_run_completes(tmp_path: Path) -> N
         (site / "iarnet.yaml").write_text(render_manifest(server(publish="80")))
         (url,) = re.findall(r"web  (http\S+)", lab.iarnet("deploy", cwd=site))
         assert lab.fetch(url) == "ok\n"
-        assert "configuration were restored" in install("-odatabase_url=sqlite:////etc/iarnet.db")
+        assert "configuration was restored" in install("-odatabase_url=sqlite:////etc/iarnet.db")
         assert url in lab.iarnet("open", "site")
 
         remedy = "deploy site --set web.publish=auto"

@@ -61,7 +61,7 @@ from iarnet.models.domains import BaseDomain, Certificate, Domain
 from iarnet.models.image import BuildRequest
 from iarnet.models.inference import ModelReplica
 from iarnet.models.managed_resource import ManagedResource
-from iarnet.models.network import Peer
+from iarnet.models.network import NodeInfo, Peer
 from iarnet.models.resource_binding import AppliedBinding, BindingOptions
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Service
@@ -72,6 +72,7 @@ from iarnet.providers.builds.inputs import open_build_inputs
 from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.controllers import ControllerRunner, run_controllers
+from iarnet.runtime.local_health import loop_time
 from iarnet.secrets.credentials import read_credential
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.base import CommitRequest
@@ -676,6 +677,28 @@ async def test_client_follows_its_resource_although_its_controller_has_returned(
         await origin.store.resources.get("main")
     with pytest.raises(Conflict, match="controls blog and is running"):
         await adopter.adopt(app="blog")
+
+
+async def test_standby_waits_longer_for_a_controller_that_is_being_upgraded(
+    network: Network, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("iarnet.federation.adoption.standby.GRACE_S", 0)
+    monkeypatch.setattr("iarnet.federation.adoption.standby.UPGRADE_GRACE_S", grace_s := 1)
+    origin, standby = (await network.add("origin", admin=True)).member, network.admin
+    standby.trusted.add("origin")
+    witness_ids = (origin.id, standby.member.id, network.owner.member.id)
+    record = sign_record(origin.credentials, build_claim(origin.credentials, witness_ids=witness_ids), build_state())
+    await standby.table.save(ControlEntry(record=record))
+    nodes = (standby, network.owner)
+    await wait_until(lambda: all(node.standby.is_running(id) for node in nodes for id in witness_ids))
+
+    origin.mode.publish(NodeInfo(id=origin.id, name=origin.name, is_upgrading=True))
+    await origin.mode.engine.leave()
+    await wait_until(lambda: not any(node.standby.is_running(origin.id) for node in nodes))
+    left_at = loop_time()
+    async with ControllerRunner(standby.store).run(standby.standby.controller):
+        await wait_until(lambda: any(each.claim.epoch for each in standby.table.list_entries()))
+    assert loop_time() - left_at >= grace_s
 
 
 @pytest.mark.parametrize(("settings", "expected_s"), [({}, 0), ({"replicas": 3}, 600)])

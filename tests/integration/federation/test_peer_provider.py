@@ -189,6 +189,18 @@ async def test_loss_of_the_peer_ends_running_calls_and_streams(pair: PeerPair) -
     assert (await provider.check_health()).reachable
 
 
+async def test_calls_wait_for_a_peer_that_is_being_upgraded(pair: PeerPair) -> None:
+    provider, _ = lend(pair)
+    provider.connection.expect_return("Node lender is being upgraded.", 600)
+    check = asyncio.create_task(provider.check_health())
+    assert (await asyncio.wait([check], timeout=0.1))[1]
+    provider.connection.set_problem("")
+    assert (await check).reachable
+
+    provider.connection.expect_return("Node lender is being upgraded.", 0.01)
+    assert (await provider.check_health()).problem == "Node lender is being upgraded."
+
+
 async def test_stopped_peer_is_unavailable(pair: PeerPair) -> None:
     provider, _ = lend(pair)
     await pair.lender.stop()

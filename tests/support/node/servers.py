@@ -109,8 +109,8 @@ class Lab:
         self._install_client()
         self._start_dns_and_ca()
 
-    def add_server(self, label: str, images: tuple[str, ...] = IMAGES) -> Server:
-        """Boot a server whose name resolves, and whose host key the laptop knows."""
+    def add_server(self, label: str, images: tuple[str, ...] = IMAGES, *, opt: Path | None = None) -> Server:
+        """Boot a server whose name resolves, and whose host key the laptop knows. `opt` is copied to its `/opt`."""
         host, name = self._internet.add_host(), f"{label}.{DOMAIN}"
         directory = self._stack.enter_context(create_engine(host, ensure_template(engine_url(), images))).directory
         for each in ("root", "work", "upper/etc/ssh/sshd_config.d"):
@@ -128,6 +128,8 @@ class Lab:
         for path, text in files.items():
             (directory / "upper/etc" / path).write_text(text)
         (directory / "upper/etc/test-init").chmod(0o755)
+        if opt:
+            _link_tree(opt, directory / "upper/opt")
         with (self.home / "known_hosts").open("a") as known:
             known.write(f"{name},{host.ip} {make_key(directory / 'upper/etc/ssh/host')}")
         self.add_name(name, host)
@@ -140,6 +142,19 @@ class Lab:
         server.run(
             "sh", "-c", 'echo "ada:$0" | chpasswd; echo "grace ALL=NOPASSWD: ALL" >>/etc/sudoers', SUDO_PASSWORD
         )
+        return server
+
+    def install_server(self, label: str, *options: str) -> Server:
+        """Boot a server and install a node. It finds its dependencies in a cached release, which saves a minute."""
+        system = Path(_run_setup("machine.py", "server").splitlines()[-1]).name
+        cached = cache_directory() / f"{system}-{self._download_wheels().name}"
+        server = self.add_server(label, opt=cached if cached.exists() else None)
+        self.iarnet("node", "install", f"root@{server.name}", "--yes", *options)
+        with exclusive_lock("release-cache"):
+            if not cached.exists():
+                shutil.rmtree(partial := cached.with_suffix(".partial"), ignore_errors=True)
+                _link_tree(server.directory / "upper/opt", partial)
+                partial.rename(cached)
         return server
 
     def add_name(self, name: str, host: Host) -> None:
@@ -263,6 +278,12 @@ def create_lab(home: Path) -> Iterator[Lab]:
 
 def _run_setup(script: str, *words: str) -> str:
     return run_program(sys.executable, str(ROOT / "tools/setup" / script), *words, timeout_s=_SETUP_TIMEOUT_S)
+
+
+def _link_tree(source: Path, target: Path) -> None:
+    is_same_disk = source.stat().st_dev == target.parent.stat().st_dev
+    options = ("--recursive", "--no-dereference", "--preserve", *(("--link",) if is_same_disk else ()))
+    run_program("cp", *options, str(source), str(target), timeout_s=_SETUP_TIMEOUT_S)
 
 
 def _is_listening(host: Host, port: int) -> bool:

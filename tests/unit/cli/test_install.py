@@ -21,7 +21,7 @@ from iarnet.runtime.ssh_server import SshServer
 from iarnet.traffic.certificates.self_signed import ensure_self_signed
 
 ROOT = Path(__file__).parents[3]
-PACKAGE = NodePackage(Path("node.whl"), "0.1.0-abc", {"node.whl": b""})
+PACKAGE = NodePackage(Path("node.whl"), "0.1.0-abc", "1000", {"node.whl": b""})
 FACTS = {
     **dict.fromkeys(("snap", "packages", "program", "config"), ""),
     "system": "ubuntu 24.04",
@@ -45,6 +45,12 @@ def test_a_second_run_keeps_the_configuration() -> None:
     assert ([*plan({}, **facts).files], plan({}, **facts).settings) == (["release"], first.settings)
     changed = yaml.safe_load(plan({"listen_addr": ":9000"}, **facts).files["config.yaml"])
     assert changed == yaml.safe_load(first.files["config.yaml"]) | {"listen_addr": ":9000"}
+
+
+def test_an_installed_release_is_kept() -> None:
+    found = plan({}, program="/opt/iarnet/releases/0.0.9-def/bin/iarnet")
+    assert "node.whl" not in found.files
+    assert found.steps["kept"] == "Keep IARNet 0.0.9-def. `iarnet node upgrade` installs 0.1.0-abc"
 
 
 def test_plan_names_the_terms_only_for_a_public_domain_and_hides_secrets() -> None:

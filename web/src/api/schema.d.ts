@@ -16408,6 +16408,7 @@ export interface components {
          *     `host:port` at which an admin node issues certificates. A node without remote access advertises no providers
          *     and no `supported_models`, which are the AI models that have a ready replica and are offered to members.
          *     `ca_id` names the CA of a member's certificate, and `recovery_key_id` the key that it lets rotate that CA.
+         *     `is_upgrading` is set only when the node leaves, if it expects to return with another version.
          */
         NodeInfo: {
             /** Id */
@@ -16460,6 +16461,11 @@ export interface components {
              * @default
              */
             version: string;
+            /**
+             * Is Upgrading
+             * @default false
+             */
+            is_upgrading: boolean;
             /**
              * @default {
              *       "cpu_millis": 0,
