@@ -93,7 +93,6 @@ def with_rollback_deadline(options: ActivityOptions) -> ActivityOptions:
 # How many node crashes one activity survives. Errors have their own limit in `activities.errors`.
 _MAX_CRASHES = 30
 
-LOOKUP_OPTIONS = _options(10, 8, heartbeat=False)
 SOURCE_OPTIONS = _options(600, _MAX_CRASHES)
 ANALYZE_OPTIONS = _options(120, _MAX_CRASHES)
 PREPARE_OPTIONS = _options(60, _MAX_CRASHES)

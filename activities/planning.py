@@ -36,7 +36,6 @@ from iarnet.apps.settings.planner import SettingsPlan, SettingsPlanner
 from iarnet.data.backups.fence import require_complete_volumes
 from iarnet.data.bindings.revisions import describe_unmatched_bindings
 from iarnet.errors import (
-    AlreadyExists,
     Conflict,
     IarnetError,
     MissingVariable,
@@ -413,9 +412,7 @@ class PlanningActivities:
             for provider_id, each in network.providers.items()
             for spec in each.specs
         ]
-        desired = [await self._omit_needless_build(each, snapshot) for each in rollouts.name_instances(desired)]
-        _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
-        return desired
+        return [await self._omit_needless_build(each, snapshot) for each in rollouts.name_instances(desired)]
 
     async def _build_diff_input(
         self,
@@ -619,21 +616,6 @@ def _assign_batches(plan: Plan) -> Plan:
     """Group operations into batches. Irreversible ones are excluded: it must be certain whether they started."""
     unbatched = {each.operation for each in plan.irreversible_effects}
     return plan.model_copy(update={"batches": group_into_batches(plan.operations, unbatched)})
-
-
-def _check_name_conflicts(desired: Sequence[DesiredInstance], same_name: Sequence[Instance]) -> None:
-    """Reject a name that another application's instance has, which is possible if it predates decision 0268."""
-    holders = {(i.name, i.provider_id): i for i in same_name}
-    for each in desired:
-        holder = holders.get((each.spec.name, each.provider_id))
-        if holder and holder.app != each.spec.app:
-            raise AlreadyExists(
-                f"Instance name {each.spec.name} for {each.spec.component} of {each.spec.app} is "
-                "already used by another application.",
-                where=each.spec.component,
-                component=each.spec.component,
-                hint="Rename the component, or import the application under another name.",
-            )
 
 
 def _irreversible_effects(

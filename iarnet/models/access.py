@@ -450,7 +450,7 @@ TEMPORAL_ACTOR = "temporal-client"
 """The actor of a workflow or update that was sent directly to Temporal, for example with the Temporal CLI."""
 
 UNKNOWN_ACTOR = "unknown"
-"""The actor of records that were made before actors were recorded."""
+"""The actor of a record whose author is not known, such as a backup that was found in a target."""
 
 ACTOR_MEMO_KEY = "actor"
 """The memo field in which a node names the actor of a run. Inputs have none, so a copied input can't carry one."""

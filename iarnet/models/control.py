@@ -159,6 +159,11 @@ class ControlEntry(Value):
         """Whether this node has adopted the application and still controls it."""
         return self.role == "controller" and self.claim.is_adopted
 
+    @property
+    def is_adopted_from_here(self) -> bool:
+        """Whether another node has adopted an application that this node deployed or controlled."""
+        return self.claim.is_adopted and (self.role == "yielded" or (self.role == "owner" and self.is_origin))
+
 
 class ExchangeResponse(Value):
     """A member's answer to a record: a newer one if it has any, and its providers with leases of the application."""

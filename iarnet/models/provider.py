@@ -115,7 +115,6 @@ class ProviderCapabilities(Value):
     builds: bool = False
     host_port_range: tuple[_Port, _Port] | None = None
     lowest_port: int = 1
-    fencing: Literal["strong", "node", "none"] = "node"
 
     @property
     def filters_egress(self) -> bool:

@@ -161,39 +161,6 @@ class PeerSink(Protocol):
         """Store changed peers and forget the IDs in `removed`. The caller repeats a failed call."""
 
 
-class GossipService(Protocol):
-    """Runs the gossip protocol over links for one member."""
-
-    async def run(self) -> None:
-        """Dial, probe and synchronize until cancelled, then close all links."""
-
-    async def serve_link(self, link: Link) -> None:
-        """Use a link that another member opened, and return when it closes."""
-
-    def add_addresses(self, addresses: Sequence[str]) -> None:
-        """Add `host:port` addresses to try. They are untrusted, and their number is capped."""
-
-    def publish(self, info: NodeInfo) -> None:
-        """Advertise this node's description. An unchanged description causes no gossip."""
-
-    def refresh_credentials(self) -> None:
-        """Spread a changed certificate or revocation list, and close the links that are no longer admitted."""
-
-    def list_peers(self) -> Sequence[Peer]:
-        """Return all known peers, without this node."""
-
-    async def ping(self, node_id: str) -> float:
-        """Probe a peer now, directly or through other members, and return the round-trip time in seconds.
-
-        Raises:
-            NotFound: The peer is unknown.
-            NodeUnreachable: The peer did not answer within the timeout.
-        """
-
-    async def leave(self) -> None:
-        """Tell the network that this node is stopping on purpose. It rejoins when it runs again."""
-
-
 class NetworkControl(Protocol):
     """The running node's connection to its network, whether or not it is a member."""
 
@@ -208,7 +175,12 @@ class NetworkControl(Protocol):
         """
 
     async def ping(self, node_id: str) -> float:
-        """Probe a peer now and return the round-trip time in seconds. Raises like `GossipService.ping`."""
+        """Probe a peer now and return the round-trip time in seconds.
+
+        Raises:
+            NotFound: The peer is unknown.
+            NodeUnreachable: The peer did not answer within the timeout, directly or through other members.
+        """
 
 
 class PeerStream(Protocol):

@@ -38,7 +38,7 @@ log = structlog.get_logger()
 
 
 class GossipEngine:
-    """The implementation of `GossipService`. Use it from one event loop. `clock` returns the wall-clock time.
+    """Runs the gossip protocol over links for one member, in one event loop. `clock` returns the wall-clock time.
 
     `is_leader` is that of `Publisher`. An engine that has yielded has a `StoreUnavailable` as its `refusal`.
 
@@ -141,7 +141,7 @@ class GossipEngine:
         return MemberLocation(claim.info.name, record.entry.certificate, addresses, claim.relays)
 
     async def ping(self, node_id: str) -> float:
-        """Probe a peer now and return the round-trip time in seconds. See `GossipService.ping`."""
+        """Probe a peer now and return the round-trip time in seconds. See `NetworkControl.ping`."""
         record = self._core.table.get(node_id)
         if record is None or not record.is_listed or node_id == self._core.context.node_id:
             raise NotFound(

@@ -82,8 +82,6 @@ def claim_app_name(
         if not is_visible(row.project, take_from) or is_name_in_use(connection, app):
             raise name_taken_error(app)
         release_app_name(connection, app)
-    elif project != DEFAULT_PROJECT and is_name_in_use(connection, app):
-        raise name_taken_error(app)  # an earlier version, which shares the database, has created it
     upsert_row(connection, tables.app_names, {"name": app}, {"project": project, "claimed_at": now if row else None})
 
 

@@ -11,7 +11,6 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.app import Revision
 from iarnet.models.source import SourceSnapshot
 from iarnet.store.apps import read_app
-from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.tables import analyses, edit_branches, revisions, sources
@@ -28,9 +27,8 @@ _NEWEST_REVISIONS = _REVISIONS.order_by(revisions.c.number.desc()).limit(bindpar
 class SqlRevisionRepository:
     """SQL implementation of `RevisionRepository`."""
 
-    def __init__(self, database: Database, clock: Clock) -> None:
+    def __init__(self, database: Database) -> None:
         self._database = database
-        self._clock = clock
 
     async def save_source(self, source: SourceSnapshot) -> None:
         """Upsert a snapshot by app and commit."""

@@ -87,7 +87,7 @@ class SqlStore:
         self.jobs = SqlJobRepository(database, clock)
         self.backup_policies = SqlBackupPolicyRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)
-        self.revisions = SqlRevisionRepository(database, clock)
+        self.revisions = SqlRevisionRepository(database)
         self.pushes = SqlPushRepository(database)
         self.events = SqlEventRepository(database, clock)
         self.instances = SqlInstanceRepository(database, clock)

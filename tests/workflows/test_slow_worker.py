@@ -13,12 +13,14 @@ from temporalio.exceptions import ApplicationError
 from temporalio.worker import Replayer, Worker
 
 from activities.event_deduplication import EventDeduplicationInterceptor
-from activities.options import LOCAL_ACTIVITY_OPTIONS, LOOKUP_OPTIONS, WORKFLOW_TASK_TIMEOUT
+from activities.options import LOCAL_ACTIVITY_OPTIONS, WATCH_OPTIONS, WORKFLOW_TASK_TIMEOUT
 from iarnet.models.app import AppEvent
 from iarnet.store.sql import SqlStore
 from tests.support.stores import new_store
 from workers.temporal import adaptive_timeouts
 from workers.temporal.adaptive_timeouts import AdaptiveTimeoutInterceptor
+
+OPTIONS = WATCH_OPTIONS | {"schedule_to_start_timeout": timedelta(seconds=15)}
 
 
 @workflow.defn(sandboxed=False)
@@ -28,7 +30,7 @@ class Repeating:
         if await workflow.execute_local_activity("record", "local", **LOCAL_ACTIVITY_OPTIONS) == 1:
             raise RuntimeError("Loses the workflow task with its local activity's result, as a timeout does.")
         for _ in range(2):
-            await workflow.execute_activity("record", "regular", **LOOKUP_OPTIONS)
+            await workflow.execute_activity("record", "regular", **OPTIONS)
 
 
 @pytest.fixture

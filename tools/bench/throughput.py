@@ -49,9 +49,6 @@ class Round:
         return max(self.static.background, self.managed.background)
 
 
-Measure = Callable[[float], Awaitable[list[Round]]]
-
-
 async def run(generator: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
     async with (
         run_gateway(directory) as fixture,

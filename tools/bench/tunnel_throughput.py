@@ -112,7 +112,7 @@ async def _start_gateways(stack: AsyncExitStack, directory: Path, ports: dict[Po
             stack.push_async_callback(close)
         await ads.start(paths.ads)
         await local.start_envoy(paths)
-        host = TunnelHost(paths.directory, list_addresses, admin.quit, listen_ip="127.0.0.1", port=free_port())
+        host = TunnelHost(paths.directory, list_addresses, listen_ip="127.0.0.1", port=free_port())
         gateways[address] = ads, TunnelSync(address, ads, admin, host)
     participants = [Participant(provider_id=id, gateway=await sync.describe()) for id, (_, sync) in gateways.items()]
     tunnels = AppTunnels(id=APP, participants=tuple(participants))

@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from contextlib import aclosing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 from iarnet.errors import IarnetError
 from iarnet.models.instance import LogLine, LogQuery
@@ -25,8 +25,6 @@ PROVIDER_ID = "memory"
 _LENGTH_BYTES = 4
 # When the backlog overflows, asyncio mistakes a refused Unix socket for a connected one.
 _BACKLOG = 4096
-
-MessageKind = Literal["result", "end", "error"]
 
 
 @contextmanager

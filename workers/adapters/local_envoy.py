@@ -43,8 +43,7 @@ async def start_local_gateway(
     ports = IngressConfig(
         address, settings.gateway.http_port, settings.gateway.https_port, paths.access_log, proxies, tracing
     )
-    # The supervisor starts the Envoy that has quit again.
-    tunnels = TunnelSync(provider_id, ads, admin, create_tunnel_host(settings, paths.directory, admin.quit, mesh))
+    tunnels = TunnelSync(provider_id, ads, admin, create_tunnel_host(settings, paths.directory, mesh))
     select_borrowed = partial(create_borrowed_domains(settings, store).select, provider_id)
     gateway = EnvoyGateway(
         traffic,

@@ -54,7 +54,7 @@ class NetworkMode(Protocol):
         """Return the known peers."""
 
     async def ping(self, node_id: str) -> float:
-        """Probe a peer now. See `GossipService.ping`."""
+        """Probe a peer now. See `NetworkControl.ping`."""
 
 
 class PlaintextMode(PlaintextExchange):
@@ -164,7 +164,7 @@ class MemberMode:
         return self.engine.list_peers()
 
     async def ping(self, node_id: str) -> float:
-        """Probe a member. See `GossipService.ping`."""
+        """Probe a member. See `NetworkControl.ping`."""
         return await self.engine.ping(node_id)
 
     def answer_peers(self, known_peers: Sequence[str], host: str) -> Sequence[str]:

@@ -62,8 +62,7 @@ async def start_remote_gateway(
     ports = IngressConfig(
         address, settings.gateway.http_port, settings.gateway.https_port, REMOTE_ACCESS_LOG, proxies, tracing
     )
-    # The xDS tunnel creates the removed container again, with the current command.
-    surroundings = create_tunnel_host(settings, paths.directory, container.remove, mesh, host)
+    surroundings = create_tunnel_host(settings, paths.directory, mesh, host)
     tunnels = TunnelSync(provider_id, ads, admin, surroundings)
     select_borrowed = partial(create_borrowed_domains(settings, store).select, provider_id)
     is_local = provider_id == LOCAL_PROVIDER_ID

@@ -1,6 +1,5 @@
 """The gateways' tunnel listeners: where they listen, and the addresses that lead to them."""
 
-from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
@@ -18,7 +17,6 @@ from iarnet.traffic.gateway.tunnels.sync import TunnelHost
 def create_tunnel_host(
     settings: Settings,
     directory: Path,
-    restart_envoy: Callable[[], Awaitable[None]],
     mesh: GatewayMesh | None,
     remote_host: str = "",
 ) -> TunnelHost:
@@ -28,7 +26,6 @@ def create_tunnel_host(
     return TunnelHost(
         directory,
         partial(_list_addresses, settings, remote_host, process_host, relays),
-        restart_envoy,
         is_revoked=lambda node_id: mesh is not None and mesh.is_revoked(node_id),
         on_close=relays.release if relays else lambda: None,
         port=settings.gateway.tunnel_port,

@@ -118,7 +118,7 @@ def set_receiver(
     slack://TOKEN_A/TOKEN_B/TOKEN_C, or alertmanager://HOST:PORT.
     """
     session = get_session(ctx)
-    body = {"url": read_secret_value(session, "URL").strip(), "min_severity": min_severity}
+    body = {"url": read_secret_value("URL").strip(), "min_severity": min_severity}
     saved = session.client.put("alert-receivers", name, body=body, all_projects=all_projects)
     command = f"iarnet alerts receivers test {name}" + (" --all-projects" if all_projects else "")
     session.output.print_result(saved, f"Stored the receiver {name}. Try it with `{command}`.")

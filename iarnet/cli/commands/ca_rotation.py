@@ -130,7 +130,7 @@ def _find_id(nodes: dict[str, _Node], text: str, option: str) -> str:
 
 def _rotate(session: CliSession, kept: Sequence[_Node]) -> None:
     members = [{key: node[key] for key in ("id", "name", "admin")} for node in kept]
-    body = {"recovery_key": read_secret_value(session, "Recovery key"), "members": members}
+    body = {"recovery_key": read_secret_value("Recovery key"), "members": members}
     status = session.client.post("network", "ca", "rotate", body=body, within_s=_REQUEST_TIMEOUT_S)
     running = {node["name"] for node in kept if node["status"] == "alive"}
     deadline = time.monotonic() + _SWITCH_TIMEOUT_S

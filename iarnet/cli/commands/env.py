@@ -55,7 +55,7 @@ def set_variables(
     session = get_session(ctx)
     validate_app_name(app)
     if len(variables) == 1 and is_variable_name(variables[0]):
-        values = {variables[0]: _read_value_file(session, from_file) if from_file else read_secret_value(session)}
+        values = {variables[0]: _read_value_file(session, from_file) if from_file else read_secret_value()}
     elif from_file:
         hint = f"Use `iarnet env set -a {app} NAME --from-file FILE`, or `iarnet env import` for an env file."
         raise InvalidInput("--from-file needs a single name without a value.", where="--from-file", hint=hint)

@@ -152,7 +152,7 @@ def _obtain_credential(
     from iarnet.cli.session_tokens import create_session_credential
 
     if session.token:
-        token = read_secret_value(session, "Token").strip() if session.token == "-" else session.token
+        token = read_secret_value("Token").strip() if session.token == "-" else session.token
         return StoredCredential(username=replace(client, token=token).call_auth("GET", "me")["name"], token=token)
     # This also shows that the server is a node before the password is sent to it.
     methods = client.call_auth("GET", "methods")
@@ -168,6 +168,4 @@ def _sign_in_with_password(session: CliSession, client: "ApiClient", username: s
         hint = "Pass --username NAME and pipe the password, or pass --sso or `--token -`."
         raise InvalidInput("A user name is required, but stdin is not a terminal.", where="--username", hint=hint)
     name = username or typer.prompt("User name", err=True)
-    return client.call_auth(
-        "POST", "login", body={"username": name, "password": read_secret_value(session, "Password")}
-    )
+    return client.call_auth("POST", "login", body={"username": name, "password": read_secret_value("Password")})

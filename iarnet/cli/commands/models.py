@@ -97,7 +97,7 @@ def attach_server(
 
 def _read_key(session: CliSession, path: str) -> str:
     try:
-        key = (read_secret_value(session, "API key") if path == "-" else Path(path).read_text("utf-8")).strip()
+        key = (read_secret_value("API key") if path == "-" else Path(path).read_text("utf-8")).strip()
     except OSError as error:
         raise InvalidInput(
             f"Cannot read {path}: {error.strerror}.", where="--key-file", hint="Check the path."

@@ -99,7 +99,7 @@ def join_network(
     """Join a network and wait for a connection."""
     session = get_session(ctx)
     timeout_s = _parse_seconds(timeout, "--timeout")
-    body = {"token": read_secret_value(session) if token == "-" else token, "timeout_s": timeout_s}
+    body = {"token": read_secret_value() if token == "-" else token, "timeout_s": timeout_s}
     status = session.client.post("network", "join", body=body, within_s=timeout_s + _REGISTRATION_TIMEOUT_S)
     role = "an admin node" if status["role"] == "admin" else "a member"
     session.output.print_result(

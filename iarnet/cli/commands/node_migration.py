@@ -119,7 +119,7 @@ def _parse_url(session: CliSession, current: Settings, text: str, reads_password
     if current.shares_store:
         return {}
     if reads_password:
-        url = url.set(password=read_secret_value(session, "Password of the database"))
+        url = url.set(password=read_secret_value("Password of the database"))
     elif not url.password and session.environ.get("PGPASSWORD"):
         hint = "Pass the password with --password-stdin, which stores it in the configuration file, or use ~/.pgpass."
         raise InvalidInput("The node would not have this shell's PGPASSWORD.", where="PGPASSWORD", hint=hint)

@@ -27,7 +27,7 @@ def log_in(
     arguments.
     """
     session, host = get_session(ctx), _parse_host(registry)
-    body = {"username": username, "password": read_secret_value(session, "Password"), "verify": not no_verify}
+    body = {"username": username, "password": read_secret_value("Password"), "verify": not no_verify}
     stored = session.client.put("registries", host, body=body | {"pull_only": pull_only})
     session.output.print_result(stored, f"Stored the {_describe(pull_only=pull_only)} of {username} for {host}.")
 

@@ -7,7 +7,7 @@ import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.rest import schemas
-from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 
 _SecretArgument = Annotated[
@@ -33,7 +33,7 @@ def set_secret(
     if "=" in name:
         hint = "For a variable, use `iarnet env set --sensitive NAME`. Both commands prompt for the value."
         raise InvalidInput("A secret's value is not an argument.", where="NAME", hint=hint)
-    stored = session.client.put("secrets", name, body={"value": read_secret_value(session), "urls": urls or []})
+    stored = session.client.put("secrets", name, body={"value": read_secret_value(), "urls": urls or []})
     hints = (
         f"{app} still uses the old value. Run `iarnet deploy {app} --no-fetch`." for app in stored["outdated_apps"]
     )
@@ -63,7 +63,7 @@ def delete_secret(
     session.output.print_result({"name": name, "removed": True}, f"Deleted secret {name}.")
 
 
-def read_secret_value(session: CliSession, prompt: str = "Value") -> str:
+def read_secret_value(prompt: str = "Value") -> str:
     """Read a value from a hidden prompt or from standard input. Raises `InvalidInput` if it is empty."""
     if sys.stdin.isatty():
         value: str = typer.prompt(prompt, hide_input=True, err=True)

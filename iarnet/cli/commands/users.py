@@ -60,7 +60,7 @@ def set_password(
     if name:
         session.client.put("users", name, "password", body={"password": _read_new_password(session)})
     else:
-        current = read_secret_value(session, "Current password")
+        current = read_secret_value("Current password")
         lines = [current, _read_new_password(session)] if sys.stdin.isatty() else current.splitlines()
         if len(lines) != 2:
             hint = "Pipe the current password and then the new one."
@@ -135,7 +135,7 @@ def _update_user(ctx: typer.Context, name: str, changes: dict[str, object], text
 def _read_new_password(session: CliSession) -> str:
     if sys.stdin.isatty():
         return str(typer.prompt("New password", hide_input=True, confirmation_prompt=True, err=True))
-    return read_secret_value(session)
+    return read_secret_value()
 
 
 def _format_user(user: schemas.User) -> tuple[str, ...]:

@@ -2369,7 +2369,6 @@ class ProviderCapabilities(TypedDict):
     builds: NotRequired[bool]
     host_port_range: NotRequired[list[object] | None]
     lowest_port: NotRequired[int]
-    fencing: NotRequired[Literal['strong', 'node', 'none']]
 
 
 @final

@@ -178,7 +178,7 @@ class RecordExchange:
     async def list_yielded_resources(self, app: str) -> list[str]:
         """Return the resources that an application's revision is bound to, and that another node has adopted."""
         entries = self._context.table.list_entries()
-        yielded = {each.claim.app for each in entries if each.role == "yielded" and each.claim.is_adopted}
+        yielded = {each.claim.app for each in entries if each.is_adopted_from_here}
         found = await self._find_app(app) if yielded else None
         revision = await self._context.store.revisions.get(app, found.revision) if found else None
         return sorted(yielded & {each.binding.resource for each in revision.bindings}) if revision else []

@@ -119,7 +119,7 @@ class PlaintextExchange:
         return peer
 
     async def ping(self, node_id: str) -> float:
-        """Exchange with a peer now, and return the round-trip time in seconds. Raises like `GossipService.ping`."""
+        """Exchange with a peer now, and return the round-trip time in seconds. Raises like `NetworkControl.ping`."""
         if node_id not in self._peers:
             raise NotFound(
                 f"The peer {node_id[:100]!r} is unknown.", where="node", hint="See `iarnet network peers`."

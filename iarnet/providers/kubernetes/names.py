@@ -184,11 +184,6 @@ def to_label_value(value: str) -> str:
     return value if is_label_value(value) else _append_hash(value, value, MAX_LABEL_LENGTH)
 
 
-def format_selector(labels: Mapping[str, str]) -> str:
-    """Return the `labelSelector` query parameter that requires all of these labels."""
-    return ",".join(f"{key}={value}" for key, value in labels.items())
-
-
 def _append_hash(readable: str, identity: str, length: int) -> str:
     """Return an RFC 1035 label of at most `length` characters."""
     prefix = "-".join(re.findall(r"[a-z0-9]+", readable.lower()))

@@ -335,19 +335,17 @@ class PeerProvider:
         """Return a reported instance as one of this provider, so that a peer cannot speak for another provider."""
         if name not in ("", instance.name) or not _INSTANCE_NAME.fullmatch(instance.name):
             raise invalid_reply_error(self.info.id, "it describes another instance")
-        parts = (instance.app, instance.component, instance.revision, instance.replica)
-        # An instance that predates decision 0268 keeps its name until it is replaced.
-        expected = {format_instance_name(*parts), "iarnet-{}-{}-r{}-{}".format(*parts)}
+        expected = format_instance_name(instance.app, instance.component, instance.revision, instance.replica)
         if is_task_app(instance.app):
-            expected = {build_task_instance_name(instance.component, instance.replica)}
+            expected = build_task_instance_name(instance.component, instance.replica)
         elif is_job_instance(instance.name):
-            expected = {instance.name}
+            expected = instance.name
         # `iarnet run` exits with this code, and a shell would read 256 as success.
         is_task = is_task_app(instance.app) or is_job_instance(instance.name)
         if is_task and instance.state == "exited" and instance.exit_code not in range(256):
             instance = instance.model_copy(update={"exit_code": 255})
         # The scratch instance of a restore has a helper's name, and a component of its own.
-        if instance.name not in expected and not is_volume_helper(instance.name):
+        if instance.name != expected and not is_volume_helper(instance.name):
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
         if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
             raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")

@@ -435,7 +435,7 @@ async def _list_yielded_ports(store: Store, app: str) -> list[int]:
     """
     revision, ports = await store.revisions.get(app, (await store.apps.get(app)).revision), list[int]()
     for binding in (each.binding for each in (revision.bindings if revision else ()) if not each.binding.model):
-        if any(e.claim.is_adopted and not e.is_adopted_here for e in await store.controls.list(binding.resource)):
+        if any(each.is_adopted_from_here for each in await store.controls.list(binding.resource)):
             ports += filter(None, (binding.access_port, binding.read_access_port))
     return ports
 

@@ -83,7 +83,6 @@ func main() {
 	http.ListenAndServe(":"+port, nil)
 }
 """
-GO_CGO = GO_SERVER.replace("import (", '// #include <stdlib.h>\nimport "C"\n\nimport (').replace("8124", "8125")
 FASTAPI = """
 from fastapi import FastAPI
 

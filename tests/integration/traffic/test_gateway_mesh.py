@@ -62,9 +62,7 @@ class Providers:
         self._stack.push_async_callback(local.stop_envoy, paths)
         secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
         ingress = self.ingress if id == "near" else IngressConfig("127.0.0.1", find_free_port(), find_free_port())
-        host = TunnelHost(
-            paths.directory, self._list_addresses, admin.quit, listen_ip="127.0.0.1", port=find_free_port()
-        )
+        host = TunnelHost(paths.directory, self._list_addresses, listen_ip="127.0.0.1", port=find_free_port())
         self.gateways[id] = gateway = EnvoyGateway(
             self.store.traffic,
             id,

@@ -24,13 +24,12 @@ from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayI
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from iarnet.traffic.gateway.envoy.config.bootstrap import build_envoy_bootstrap
 from iarnet.traffic.gateway.envoy.domains import IngressDomainSync
 from iarnet.traffic.gateway.envoy.gateway import EnvoyGateway
-from iarnet.traffic.gateway.envoy.process import local, remote
+from iarnet.traffic.gateway.envoy.process import local
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.traffic.gateway.envoy.process.local import EnvoyProcess
-from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
 from iarnet.traffic.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, REMOTE_SOCKET_DIR, RemoteEnvoy
 from tests.support.ports import find_free_port
 from tests.support.providers.docker_engine import engine_url, sweeping_client
@@ -288,12 +287,7 @@ async def test_tunnel_relays_large_data_in_both_directions(container: GatewayCon
         await container.connect(f"127.0.0.1:{port}")
 
 
-async def test_outdated_container_is_replaced_and_reached_through_a_tunnel(
-    container: GatewayContainer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def build_old_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, object]:
-        return build_envoy_bootstrap(paths, access_log) | {"bootstrap_extensions": []}
-
+async def test_container_is_reached_through_a_tunnel(container: GatewayContainer, tmp_path: Path) -> None:
     settings = Settings(data_dir=tmp_path, network=NetworkSettings(advertise_addr="127.0.0.1"))
     secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
     replica = Replica("iarnet-shop-api-r1-0", "127.0.0.2", find_free_port())
@@ -307,12 +301,6 @@ async def test_outdated_container_is_replaced_and_reached_through_a_tunnel(
         for id, address in ((LOCAL_PROVIDER_ID, "127.0.0.1"), ("far", "127.0.0.3")):
             location = {"app": "shop", "provider_id": id, "address": address, "subnet": "127.0.0.0/8"}
             await store.traffic.set_services("shop", id, [Service(component="api", port=replica.port, **location)])
-        with monkeypatch.context() as patch:
-            patch.setattr(remote, "build_envoy_bootstrap", build_old_bootstrap)
-            async with AsyncExitStack() as earlier_node:
-                await start_remote_gateway(
-                    earlier_node, settings, store, secrets, "far", container, None, "127.0.0.1"
-                )
         near = await start_local_gateway(stack, settings, store, secrets)
         far = await start_remote_gateway(stack, settings, store, secrets, "far", container, None, "127.0.0.1")
 

@@ -21,7 +21,6 @@ from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress, Tunnel
 from iarnet.traffic.gateway.envoy.config import bootstrap
 from iarnet.traffic.gateway.envoy.config.tunnel_protocol import endpoint_key, server_name
 from iarnet.traffic.gateway.envoy.process import local
-from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths
 from tests.support.traffic.gateway_harness import eventually
 from tests.support.traffic.tunnel_sites import (
     INSTANCE_IP,
@@ -549,22 +548,3 @@ async def test_gateways_of_one_machine_get_different_ports_and_close_them_when_u
     await b.stop_node()
     await b.start_node()
     assert await b.participant() == app.tunnels.participants[1]
-
-
-async def test_an_envoy_without_internal_listeners_is_restarted_once(
-    sites: Sites, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def build_old_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, object]:
-        return bootstrap.build_envoy_bootstrap(paths, access_log) | {"bootstrap_extensions": []}
-
-    with monkeypatch.context() as patch:
-        patch.setattr(local, "build_envoy_bootstrap", build_old_bootstrap)
-        a = await sites.add("a")
-    b = await sites.add("b")
-    before = a.envoy, b.envoy
-    await b.serve(TCP.port, echo)
-
-    await deploy("shop", [TCP], [a, b], [b])
-
-    assert await is_echoed(await open_echo(a))
-    assert (a.envoy == before[0], b.envoy == before[1]) == (False, True)

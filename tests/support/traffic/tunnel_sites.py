@@ -121,7 +121,7 @@ class Site:
 
     def _create_control_plane(self) -> None:
         self.ads = AdsServer()
-        host = TunnelHost(self.paths.directory, self._list_addresses, self.restart_envoy, self.revoked.__contains__)
+        host = TunnelHost(self.paths.directory, self._list_addresses, self.revoked.__contains__)
         self.tunnels = TunnelSync(self.name, self.ads, self.admin, host)
 
     async def _list_addresses(self, _: str, port: int) -> list[TunnelAddress]:

@@ -6589,8 +6589,7 @@ export interface components {
              *       "firewall": [],
              *       "self_healing": false,
              *       "builds": false,
-             *       "lowest_port": 1,
-             *       "fencing": "node"
+             *       "lowest_port": 1
              *     }
              */
             capabilities: components["schemas"]["ProviderCapabilities"];
@@ -18547,12 +18546,6 @@ export interface components {
              * @default 1
              */
             lowest_port: number;
-            /**
-             * Fencing
-             * @default node
-             * @enum {string}
-             */
-            fencing: "strong" | "node" | "none";
         };
         /**
          * ProviderChanges
@@ -18811,8 +18804,7 @@ export interface components {
              *       "firewall": [],
              *       "self_healing": false,
              *       "builds": false,
-             *       "lowest_port": 1,
-             *       "fencing": "node"
+             *       "lowest_port": 1
              *     }
              */
             capabilities: components["schemas"]["ProviderCapabilities"];

@@ -1,4 +1,4 @@
-import { Tabs as Primitive, ToggleGroup } from "radix-ui";
+import { ToggleGroup } from "radix-ui";
 import type { ComponentProps, ReactNode } from "react";
 import { NavLink, type NavLinkProps } from "react-router";
 import { useCanOpen } from "@/access";
@@ -6,25 +6,7 @@ import { cn } from "@/lib/cn";
 
 const LIST = "flex shrink-0 flex-wrap shadow-[inset_0_-1px_var(--color-line)]";
 const TAB =
-  "inline-flex h-9 shrink-0 items-center gap-1.5 whitespace-nowrap border-b-2 border-transparent px-2.5 font-medium text-muted -outline-offset-2 hover:text-fg aria-selected:border-accent aria-selected:text-fg aria-[current=page]:border-accent aria-[current=page]:text-fg [&_svg]:size-4";
-
-/** Hold a `TabList` and its `TabPanel` elements. */
-export const Tabs = Primitive.Root;
-
-/** Show a row of `Tab` elements. */
-export function TabList({ className, ...props }: ComponentProps<typeof Primitive.List>) {
-  return <Primitive.List className={cn(LIST, className)} {...props} />;
-}
-
-/** Show the tab that selects the panel with the same `value`. */
-export function Tab({ className, ...props }: ComponentProps<typeof Primitive.Trigger>) {
-  return <Primitive.Trigger className={cn(TAB, className)} {...props} />;
-}
-
-/** Show the content of a tab. */
-export function TabPanel({ className, ...props }: ComponentProps<typeof Primitive.Content>) {
-  return <Primitive.Content className={cn("pt-4", className)} {...props} />;
-}
+  "inline-flex h-9 shrink-0 items-center gap-1.5 whitespace-nowrap border-b-2 border-transparent px-2.5 font-medium text-muted -outline-offset-2 hover:text-fg aria-[current=page]:border-accent aria-[current=page]:text-fg [&_svg]:size-4";
 
 /** Show a row of `NavTab` links, which wraps on a phone. */
 export function NavTabs({ label, className, ...props }: ComponentProps<"nav"> & { label: string }) {

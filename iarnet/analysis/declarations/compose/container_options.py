@@ -51,11 +51,11 @@ def find_host_sysctls(node: YamlNode | None) -> list[tuple[str, YamlNode]]:
     return [(name, node) for name in _pairs(node) if not _NAMESPACED_SYSCTL.match(name)] if node else []
 
 
-def _pairs(node: YamlNode, separator: str = "=") -> dict[str, str]:
+def _pairs(node: YamlNode) -> dict[str, str]:
     """Parse a mapping or a list of `name=value` strings."""
     if isinstance(node.value, dict):
         return {name: value.text(name) for name, value in node.value.items()}
-    split = (item.text("A list item").partition(separator) for item in node.items("The value"))
+    split = (item.text("A list item").partition("=") for item in node.items("The value"))
     return {name.strip(): value.strip() for name, _, value in split}
 
 

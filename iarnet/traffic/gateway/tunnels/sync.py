@@ -11,10 +11,9 @@ from pathlib import Path
 
 import structlog
 
-from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError
+from iarnet.errors import GatewayRefused, IarnetError
 from iarnet.models.tunnels import AppTunnels, TunnelAddress, TunnelGateway
 from iarnet.runtime.controllers import Controller, run_controllers
-from iarnet.traffic.gateway.envoy.config.bootstrap import INTERNAL_LISTENERS
 from iarnet.traffic.gateway.envoy.config.inbound_tunnels import build_tunnel_resources
 from iarnet.traffic.gateway.envoy.config.outbound_tunnels import gateway_cluster_name
 from iarnet.traffic.gateway.envoy.config.resources import LISTENER_TYPE, SECRET_TYPE, XdsResources
@@ -32,8 +31,6 @@ from iarnet.traffic.gateway.tunnels.ports import list_candidate_ports
 
 _PORT_FILE = "tunnel-port"
 _TIMEOUT_S = 10.0
-_RESTART_TIMEOUT_S = 30.0
-_RESTART_POLL_S = 0.05
 _CHECK_INTERVAL_S = 1.0
 _UNUSED_TIMEOUT_S = 60.0
 
@@ -47,7 +44,6 @@ class TunnelHost:
     Attributes:
         directory: Where the gateway's key and chosen port are kept.
         list_addresses: Returns the addresses that lead to the listener, given the gateway's key hash and the port.
-        restart_envoy: Replaces the running Envoy with one that has the current bootstrap configuration.
         is_revoked: Returns whether a node's membership was revoked.
         on_close: Called when the listener closes.
         listen_ip: The address to listen on.
@@ -57,7 +53,6 @@ class TunnelHost:
 
     directory: Path
     list_addresses: Callable[[str, int], Awaitable[Sequence[TunnelAddress]]]
-    restart_envoy: Callable[[], Awaitable[None]]
     is_revoked: Callable[[str], bool] = lambda _: False
     on_close: Callable[[], None] = lambda: None
     listen_ip: str = "0.0.0.0"
@@ -83,7 +78,6 @@ class TunnelSync:
         self._desired: XdsResources = {}
         self._open_grants: set[TunnelGrant] = set()
         self._allowed_grants: set[TunnelGrant] = set()
-        self._has_extension = False
         self._described_at = 0.0
         self._lock = asyncio.Lock()
 
@@ -114,7 +108,6 @@ class TunnelSync:
         """
         async with self._lock:
             key_hash = (await self._load()).key_hash
-            await self._ensure_extension()
             await self._open_free_port()
             port, self._described_at = self._port, time.monotonic()
         if self._host.save_key:
@@ -141,10 +134,8 @@ class TunnelSync:
                     hint="Delete one of the two applications.",
                 )
             self.preload_app(app, tunnels)
-            if self._apps:
-                await self._ensure_extension()
-                if self._identity is None:
-                    await self._load()
+            if self._apps and self._identity is None:
+                await self._load()
             await self._apply(within_s, keep_open=bool(self._desired) and not self._open_grants)
 
     def exclude_revoked(self, tunnels: AppTunnels | None) -> AppTunnels | None:
@@ -197,30 +188,6 @@ class TunnelSync:
         with suppress(OSError, ValueError):
             previous = int((self._host.directory / _PORT_FILE).read_text())
         return list_candidate_ports(self._host.port, previous)
-
-    async def _ensure_extension(self) -> None:
-        """Restart an Envoy that an earlier version started without internal listeners."""
-        if self._has_extension:
-            return
-        if INTERNAL_LISTENERS["name"] not in await self._admin.list_bootstrap_extensions():
-            log.warning("restarting Envoy once to enable tunnels; open connections close", provider=self._provider_id)
-            await self._host.restart_envoy()
-            await self._wait_for_extension()
-        self._has_extension = True
-
-    async def _wait_for_extension(self) -> None:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(_RESTART_TIMEOUT_S):
-                while True:
-                    with suppress(GatewayUnavailable):
-                        if INTERNAL_LISTENERS["name"] in await self._admin.list_bootstrap_extensions():
-                            return
-                    await asyncio.sleep(_RESTART_POLL_S)
-        raise GatewayUnavailable(
-            "Envoy did not restart with support for tunnels.",
-            where=self._provider_id,
-            hint="Check Envoy's log, then try again.",
-        )
 
     async def _open_free_port(self) -> None:
         """Let Envoy try the ports, because only it can tell which are free on a remote host."""

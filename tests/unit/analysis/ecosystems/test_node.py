@@ -18,7 +18,6 @@ from tests.unit.analysis.ecosystems.detection import (
 )
 
 DETECTOR = NodeDetector()
-ANGULAR = json.dumps({"projects": {"shop": {"architect": {"build": {}}}}})
 EXPRESS = "const app = require('express')()\napp.listen(process.env.PORT || 3001)\n"
 
 

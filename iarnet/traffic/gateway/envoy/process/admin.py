@@ -74,19 +74,9 @@ class EnvoyAdminClient:
         """Override runtime values until Envoy exits. Raises `GatewayUnavailable`."""
         await self._request("POST", "/runtime_modify", {key: str(value) for key, value in values.items()})
 
-    async def list_bootstrap_extensions(self) -> list[str]:
-        """Return the names of the bootstrap extensions that Envoy was started with. Raises `GatewayUnavailable`."""
-        response = await self._request("GET", "/config_dump", {"mask": "bootstrap.bootstrap_extensions"})
-        bootstraps = (config.get("bootstrap", {}) for config in response.json().get("configs", []))
-        return [extension["name"] for each in bootstraps for extension in each.get("bootstrap_extensions", [])]
-
     async def list_listeners(self) -> list[str]:
         """Return the active listeners as `name::address:port`. Raises `GatewayUnavailable`."""
         return (await self._request("GET", "/listeners", {})).text.splitlines()
-
-    async def quit(self) -> None:
-        """Make Envoy exit. Raises `GatewayUnavailable`."""
-        await self._request("POST", "/quitquitquit", {})
 
     async def reopen_logs(self) -> None:
         """Make Envoy reopen its log files after rotation. Raises `GatewayUnavailable`."""
