@@ -82,5 +82,5 @@ def create_same_identity_error(name: str) -> IarnetError:
 
 
 def _format_challenge(hello: Hello, version: int, caller: Member) -> bytes:
-    fields = ("iarnet link handshake", hello.min_protocol_version, hello.protocol_version, version, caller.id)
+    fields = ("iarnet.link.handshake", hello.min_protocol_version, hello.protocol_version, version, caller.id)
     return "".join(f"{each}\0" for each in fields).encode() + hello.nonce
