@@ -57,9 +57,10 @@ class BandwidthLimiter:
                 self._limited_starts.pop(container["Id"], None)
                 await self._netlink.remove_helper(self._names.bandwidth_container(labels[NAME_LABEL]))
 
-    def notify_started(self) -> None:
-        """Have `run` check the containers, because one was started, possibly by someone else."""
-        self._is_outdated.set()
+    def notify_started(self, labels: dict[str, str]) -> None:
+        """Have `run` check the containers if one with a limit was started, possibly by someone else."""
+        if _read_limit(labels):
+            self._is_outdated.set()
 
     async def run(self) -> None:
         """Throttle the running containers now and after each `notify_started`, until canceled."""

@@ -50,7 +50,10 @@ class MetadataFilters:
             ImageUnavailable: It `is_required` and needs a helper container, whose image can't be pulled.
             ProviderError: It `is_required`, and the kernel refused.
         """
-        own, default = await asyncio.gather(*(_inspect(self._engine, each) for each in (network, _DEFAULT_NETWORK)))
+        # One request, which unlike an inspection does not read the endpoints. It also finds longer names.
+        listed = await self._engine.query(lambda c: c.networks(names=[network, _DEFAULT_NETWORK]))
+        by_name = {each["Name"]: each for each in listed}
+        own, default = by_name.get(network), by_name.get(_DEFAULT_NETWORK)
         if own is None:
             return
         # A restart of the host removes the filter. The engine then creates its default network again, with a new ID.

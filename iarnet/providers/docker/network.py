@@ -7,8 +7,9 @@ the gateway listens (docs/decisions/0080-one-address-per-component.md).
 import asyncio
 import hashlib
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from ipaddress import IPv4Network, ip_network
 from itertools import islice
 from typing import Any, NamedTuple
@@ -96,8 +97,10 @@ class DockerNetworks:
 
     async def ensure(
         self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
-    ) -> AppNetwork:
-        """Return the application's network, creating it for `network_size` instances if necessary.
+    ) -> tuple[AppNetwork, Sequence[str]]:
+        """Return the application's network and the addresses for its instances.
+
+        If necessary, the network is created for `network_size` instances.
 
         The first service address is the host's address in the network, so a single one needs no route. `project` is
         `InstanceSpec.network_project`.
@@ -119,19 +122,13 @@ class DockerNetworks:
             )
         if address_count > 1 and network.services:
             await self._routes.ensure(app, network.services, network.bridge)
-        return AppNetwork(subnet=network.subnet, addresses=addresses, bridge=network.bridge)
+        for_instances = _list_instance_addresses(network.subnet, network.address, network.services)
+        return AppNetwork(subnet=network.subnet, addresses=addresses, bridge=network.bridge), for_instances
 
     async def find(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return the application's network with its first service address, or None if it does not exist."""
         found = await self._inspect(self._names.network(app, project))
         return AppNetwork(subnet=found.subnet, addresses=(found.address,), bridge=found.bridge) if found else None
-
-    async def list_instance_addresses(self, app: str) -> list[str]:
-        """Return the addresses in an application's network that are neither the host's nor service addresses."""
-        if (network := await self._inspect(self._names.network(app))) is None:
-            return []
-        hosts = (each for each in IPv4Network(network.subnet).hosts() if each not in (network.services or ()))
-        return [address for address in map(str, hosts) if address != network.address]
 
     async def restore_addresses(self, app: str, used: Iterable[str]) -> None:
         """Add the route again if one of the `used` addresses needs it. A restart of the host removes routes."""
@@ -259,6 +256,12 @@ def ipam_gateway_address(pool: Mapping[str, str]) -> str:
     until the engine's first restart.
     """
     return pool.get("Gateway") or str(ip_network(pool["Subnet"])[1])
+
+
+@lru_cache(maxsize=8)
+def _list_instance_addresses(subnet: str, host: str, services: IPv4Network | None) -> tuple[str, ...]:
+    hosts = (each for each in IPv4Network(subnet).hosts() if each not in (services or ()))
+    return tuple(address for address in map(str, hosts) if address != host)
 
 
 def _list_subnets(networks: Iterable[Mapping[str, Any]]) -> list[IPv4Network]:

@@ -262,10 +262,16 @@ class DockerProvider:
         self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
     ) -> AppNetwork:
         """Return the application's bridge network, or that of a project's tasks, creating it if necessary."""
+        network, _ = await self._ensure_network(app, address_count, network_size, project)
+        return network
+
+    async def _ensure_network(
+        self, app: str, address_count: int, size: int, project: str
+    ) -> tuple[AppNetwork, Sequence[str]]:
         async with self._lock(f"network of {app}"):
-            network = await self._networks.ensure(app, address_count, network_size, project)
+            ensured = await self._networks.ensure(app, address_count, size, project)
             fault_injection.crash_if_fault_armed("network.created")
-            return network
+            return ensured
 
     async def find_network(self, app: str, project: str = DEFAULT_PROJECT) -> AppNetwork | None:
         """Return the application's bridge network, if it exists."""
@@ -289,9 +295,9 @@ class DockerProvider:
             app = self._require_managed_labels(name, found)[APP_LABEL]
             if not is_kept_name(name):
                 await self._fence.admit(app, epoch)
-            killed = await self._stopper.stop(found)
+            killed = found["State"]["Status"] != "exited" and await self._stopper.stop(found)
             fault_injection.crash_if_fault_armed("container.stopped")
-            await self._remove_container(found["Id"])
+            await self._remove_container(found["Id"], found)
             return killed
 
     async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
@@ -520,11 +526,10 @@ class DockerProvider:
         # A restart of the engine's host ends the stream, so routes are known to exist only while it is open.
         self._routes.forget()
         limiter = asyncio.create_task(self._bandwidth.run())
+        stream = events.stream_events(self._engine, self.info.id, owner, on_start=self._bandwidth.notify_started)
         try:
-            async with aclosing(events.stream_events(self._engine, self.info.id, owner)) as stream:
+            async with aclosing(stream):
                 async for event in stream:
-                    if event.kind == "started":
-                        self._bandwidth.notify_started()
                     yield event
         finally:
             limiter.cancel()
@@ -663,15 +668,17 @@ class DockerProvider:
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
         addresses: dict[int, str] = {}
-        candidates: list[str] = []
+        candidates: Sequence[str] = ()
         # A helper may be the first on this engine, and does not know how large the application's network must be.
         if not (is_volume_helper(spec.name) and spec.container.network == "none"):
             address_count = max(spec.gateway_hosts.values(), default=0) + 1
-            network = await self.ensure_network(spec.app, address_count, spec.network_size, spec.network_project)
+            network, usable = await self._ensure_network(
+                spec.app, address_count, spec.network_size, spec.network_project
+            )
             addresses = dict(enumerate(network.addresses))
             # A task is never an endpoint, and many that have exited may wait for their removal.
             if spec.container.network == "app" and not is_task_app(spec.app):
-                candidates = await self._networks.list_instance_addresses(spec.app)
+                candidates = usable
         placed = await self._volumes.place_home(spec, image or {})
         mounts, notes = await self._volumes.ensure(placed, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
@@ -693,9 +700,7 @@ class DockerProvider:
         if self.borrowed_images:
             body["Image"] = self.borrowed_images.get_tag(spec.image_reference)
             body["Labels"][IMAGE_LABEL] = spec.image
-        elif (
-            spec.image_pin and image and (await self._engine.inspect_image(spec.image) or {}).get("Id") != image["Id"]
-        ):
+        elif spec.image_pin and image and not await self._has_name(image, spec.image):
             body["Image"] = image["Id"]
             body["Labels"][IMAGE_LABEL] = spec.image
         for key in ("Entrypoint", "Cmd"):
@@ -733,6 +738,12 @@ class DockerProvider:
         if spec.image_pin:
             return await self._pinned.require(spec.image, spec.image_pin)
         return await self._engine.inspect_image(spec.image)
+
+    async def _has_name(self, image: dict[str, Any], name: str) -> bool:
+        """Return whether a name refers to an inspected image. The engine lists only the short form of each tag."""
+        if name in (image.get("RepoTags") or ()):
+            return True
+        return bool((await self._engine.inspect_image(name) or {}).get("Id") == image["Id"])
 
     async def _require_architecture(self, spec: InstanceSpec, architecture: str) -> None:
         """Refuse an image for another CPU, whose container would only exit with "exec format error"."""
@@ -843,8 +854,8 @@ class DockerProvider:
     async def _resolve_argv(self, app: str, argv: Sequence[str]) -> list[str]:
         return [await resolve_secret_references(self._secrets.get, app, word) for word in argv]
 
-    async def _remove_container(self, id: str) -> None:
-        found = await self._engine.inspect_container(id)
+    async def _remove_container(self, id: str, inspected: dict[str, Any] | None = None) -> None:
+        found = inspected or await self._engine.inspect_container(id)
         if found is None:
             return
         await self._bandwidth.forget(found)

@@ -125,8 +125,7 @@ class DockerEngineConnection:
 
     def _connect(self) -> docker.APIClient:
         url = self._resolve_url()
-        api_version = self._open(url, MIN_API_VERSION, _CONNECT_TIMEOUT_S).version(api_version=False)["ApiVersion"]
-        return self._open(url, str(api_version), _TIMEOUT_S)
+        return self._open(url, _read_api_version(self._open(url, MIN_API_VERSION, _CONNECT_TIMEOUT_S)), _TIMEOUT_S)
 
     def _open(self, url: str, version: str, timeout_s: int) -> docker.APIClient:
         client = docker.APIClient(base_url=url, version=version, timeout=timeout_s, tls=self._tls_config())
@@ -200,6 +199,12 @@ class _PooledUnixAdapter(UnixHTTPAdapter):
 
     def get_connection(self, url: str | bytes, proxies: Any = None) -> Any:
         return super().get_connection("", proxies)
+
+
+def _read_api_version(client: docker.APIClient) -> str:
+    """Negotiate as Docker's CLI does. To answer `GET /version`, the engine runs several programs."""
+    headers = client.get(f"{client.base_url}/_ping", timeout=client.timeout).headers
+    return str(headers.get("Api-Version") or client.version(api_version=False)["ApiVersion"])
 
 
 def _is_engine_url(parts: SplitResult) -> bool:
