@@ -395,7 +395,8 @@ def _reconcile_port(
         build = component.build.model_copy(update={"dockerfile_inline": text})
         component = _update(component, build=build, start_command=start)
     components[name] = component
-    _update_port_references(components, name, old)
+    if component.port and component.port.port != old:
+        _update_port_references(components, name, old)
     source = "its start command" if command.port else command.variable
     message = f"{name}: port {port} is set, but {source} sets port {selected}. Change one of them."
     return [AnalysisWarning(code="contradiction", message=message)] if selected not in (None, port) else []

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from weakref import WeakValueDictionary
 
 from iarnet.errors import Conflict, IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
 from iarnet.models.app import Revision
@@ -35,15 +36,16 @@ class ImagePinner:
         Raises:
             ImageUnavailable: A pull was requested, and the registry does not resolve the tag.
         """
-        pins = await asyncio.gather(*(self._pin(each, previous, request, project) for each in components))
+        pinner = self._share_lookups()
+        pins = await asyncio.gather(*(pinner._pin(each, previous, request, project) for each in components))
         return tuple(each.model_copy(update={"image_pin": pin}) for each, pin in zip(components, pins, strict=True))
 
     async def describe_moved_tags(self, revision: Revision) -> list[str]:
         """Return a note for each component that stays on an image although its tag has moved on the engine."""
-        notes = []
+        notes, pinner = [], self._share_lookups()
         for component in revision.components:
             if (image := component.image) and (pin := component.image_pin) and pin.id:
-                found = await self._find(image)
+                found = await pinner._find(image)
                 if found and not (found.is_same_image(pin) or (pin.is_requested and pin.digest)):
                     notes.append(
                         f"{component.name} stays on image {pin.short}, although {image} now names {found.short}; "
@@ -61,6 +63,9 @@ class ImagePinner:
                 where=f"{component.name}.image",
                 hint=f"Run `docker tag {pin.short} {image}`, or update it with `iarnet deploy {app} --pull`.",
             )
+
+    def _share_lookups(self) -> "ImagePinner":
+        return ImagePinner(self._tags and _RememberedTags(self._tags))
 
     async def _pin(
         self, component: Component, previous: Revision | None, request: ChangeRequest | None, project: str
@@ -113,6 +118,24 @@ class ImagePinner:
             async with asyncio.timeout(_OPTIONAL_LOOKUP_TIMEOUT_S):
                 return ImagePin(digest=await tags.fetch_digest(image, project))
         return None
+
+
+class _RememberedTags:
+    """`ImageTags` that looks each image up on the engine once, however many components have it."""
+
+    def __init__(self, tags: ImageTags) -> None:
+        self._tags = tags
+        self._pins: dict[str, ImagePin | None] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def find_pin(self, image: str) -> ImagePin | None:
+        async with self._locks.setdefault(image, asyncio.Lock()):
+            if image not in self._pins:
+                self._pins[image] = await self._tags.find_pin(image)
+            return self._pins[image]
+
+    async def fetch_digest(self, image: str, project: str) -> str:
+        return await self._tags.fetch_digest(image, project)
 
 
 def assign_build_nonces(

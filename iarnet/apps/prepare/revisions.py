@@ -389,7 +389,7 @@ class RevisionResolver:
 
     async def _describe_build_inputs(self, app: App, revision: Revision) -> tuple[str, ...]:
         source, analysis = await self._load_analysis(app, revision.commit, revision.settings)
-        components = [c for c in revision.components if c.name not in revision.skipped_components]
+        components = [c for c in revision.components if c.build and c.name not in revision.skipped_components]
         dockerfiles = await self._read_dockerfiles(app, source, components)
         return tuple(
             note
@@ -561,6 +561,8 @@ class RevisionResolver:
         dockerfiles = await self._read_dockerfiles(app, source, overridden.components)
         components = tuple(
             bind_build_inputs(c, dockerfiles.get(c.name, ""), list_explicit_variables(c, analysis, applied))
+            if c.build
+            else c
             for c in overridden.components
         )
         kept = None if prepare else previous
