@@ -3,11 +3,12 @@
 from itertools import chain
 from zlib import crc32
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, bindparam, exists, or_, select
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.firewall import ACCESS_PORTS, MAX_RULES, FirewallRule, FirewallState
 from iarnet.models.model_binding import MODELS_APP, MODELS_PORT
+from iarnet.store import tables
 from iarnet.store.apps import ensure_models_app, find_app, read_app
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
@@ -16,6 +17,16 @@ from iarnet.store.traffic import increment_traffic_version
 
 _RULES = select(firewall_rules.c.rule)
 _STATES = select(firewall_states.c.state)
+_REFERENCES = (
+    firewall_rules.c.app,
+    firewall_rules.c.source_app,
+    firewall_states.c.app,
+    tables.resource_bindings.c.app,
+    tables.model_bindings.c.app,
+    tables.environments.c.app,
+    tables.managed_resources.c.name,
+)
+_IS_INVOLVED = select(or_(*(exists().where(column == bindparam("app")) for column in _REFERENCES)))
 
 
 class SqlFirewallRepository:
@@ -34,6 +45,10 @@ class SqlFirewallRepository:
             lambda connection: [*select_rows(connection, _RULES, app=app, source_app=source_app).scalars()]
         )
         return sorted(found, key=lambda rule: (rule.app, rule.id))
+
+    async def is_involved(self, app: str) -> bool:
+        """Look for the application in all those tables with one statement."""
+        return bool(await self._database.read(lambda connection: connection.scalar(_IS_INVOLVED, {"app": app})))
 
     async def delete_rule(self, app: str, id: str) -> None:
         """Delete a rule's row."""

@@ -25,6 +25,13 @@ class FirewallRepository(Protocol):
         """Return the rules, ordered by application and ID."""
         ...
 
+    async def is_involved(self, app: str) -> bool:
+        """Return whether an application is named by a rule, has a state or a binding, or may be a preview.
+
+        Only environments and managed resources can be previews.
+        """
+        ...
+
     async def delete_rule(self, app: str, id: str) -> None:
         """Delete a rule. Raises `NotFound`, or `Conflict` if it belongs to a binding."""
         ...

@@ -143,11 +143,14 @@ class FirewallController:
             IarnetError: A rule that denies something would not hold, or a bound resource or model cannot be used now.
         """
         firewall, provider_id = self._store.firewall, provider.info.id
+        uses_models = any(map(is_model_key, spec.env))
+        if not (uses_models or provider.info.capabilities.native_services or await firewall.is_involved(spec.app)):
+            return
         denying = [rule for rule in await firewall.list_rules(spec.app) if rule.kind != "allow-app"]
         for rule in denying:
             if obstacle := find_rule_obstacle(rule, provider.info, [spec]):
                 raise build_obstacle_error(rule, provider_id, obstacle)
-        if self._model_paths and any(map(is_model_key, spec.env)):
+        if self._model_paths and uses_models:
             await self._model_paths.open(provider, spec)
         if is_task_app(spec.app):
             return

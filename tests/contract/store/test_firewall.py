@@ -42,6 +42,14 @@ async def test_deleting_the_source_removes_its_rule_and_its_listener(store: SqlS
     assert (await store.traffic.get_app_traffic("shop", "box")).links == ()
 
 
+async def test_a_rule_involves_its_application_and_its_source(store: SqlStore) -> None:
+    apps = ("shop", "billing", "blog")
+    for app in apps:
+        await store.apps.create(app, GIT)
+    await store.firewall.add_rule(ALLOW)
+    assert [await store.firewall.is_involved(app) for app in apps] == [True, True, False]
+
+
 async def test_services_get_the_most_specific_restriction(store: SqlStore) -> None:
     await store.apps.create("shop", GIT)
     services = [service("api"), service("web"), service("web", port=81)]
