@@ -35,7 +35,8 @@ class JsonDocument(TypeDecorator[Any]):
     """A value of type `kind`, stored as JSON. Fields added by a newer version are ignored on read.
 
     The column is text because PostgreSQL's `jsonb` rejects NUL characters, which occur in program output. Up to
-    `cache_size` parsed values are cached; use that only for deeply immutable types.
+    `cache_size` parsed values are cached. Their readers share them, so use that only for frozen models, whose
+    dictionaries no reader may change.
     """
 
     impl = Text

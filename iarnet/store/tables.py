@@ -238,7 +238,7 @@ analyses = Table(
     metadata,
     _app_key(),
     Column("tree", Text, primary_key=True),
-    Column("analysis", JsonDocument(Analysis), nullable=False),
+    Column("analysis", JsonDocument(Analysis, cache_size=2), nullable=False),
 )
 
 revisions = Table(
@@ -246,7 +246,7 @@ revisions = Table(
     metadata,
     _app_key(),
     Column("number", Integer, primary_key=True, autoincrement=False),
-    Column("revision", JsonDocument(Revision), nullable=False),
+    Column("revision", JsonDocument(Revision, cache_size=2), nullable=False),
 )
 
 build_logs = Table(
@@ -475,7 +475,7 @@ provider_states = Table(
     "provider_states",
     metadata,
     Column("id", Text, primary_key=True),
-    Column("state", JsonDocument(ProviderState), nullable=False),
+    Column("state", JsonDocument(ProviderState, cache_size=16), nullable=False),
     Column("seen_at", UtcDateTime, nullable=False),
     # A default applies to the insert of an upsert, but not to its update.
     Column("created_at", UtcDateTime, default=lambda context: context.get_current_parameters()["seen_at"]),
@@ -838,7 +838,7 @@ tasks = Table(
     Column("state", Text, nullable=False, index=True),
     Column("notice", Integer, nullable=False, index=True),
     Column("finished_at", UtcDateTime),
-    Column("task", JsonDocument(Task), nullable=False),
+    Column("task", JsonDocument(Task, cache_size=256), nullable=False),
     Column("kind", Text, nullable=False, server_default="task"),
     Column("project", Text, nullable=False, index=True, server_default="default"),
     sqlite_autoincrement=True,
