@@ -37,7 +37,8 @@ class TaskContainerOptions(Value):
 
     @model_validator(mode="after")
     def _require_unprivileged(self) -> Self:
-        if refusal := find_container_refusal(ContainerOptions(**dict(self))):
+        options = dict(self)
+        if any(options.values()) and (refusal := find_container_refusal(ContainerOptions(**options))):
             raise ValueError(f"a task cannot have {refusal.request}")
         return self
 

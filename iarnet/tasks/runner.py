@@ -401,7 +401,8 @@ class TaskRunner:
     async def _follow(self, task: Task, provider: Provider) -> Instance | None:
         """Collect the output until the instance has ended, and return it; None if it no longer exists."""
         attempt, delay = task.attempts[-1], _REATTACH_DELAY_S
-        while True:
+        instance = await provider.inspect(attempt.instance)
+        while not (instance and instance.state == "exited"):  # a short task may have ended already
             collector = asyncio.create_task(self._logs.collect(task, provider, follow=True))
             try:
                 while not (await asyncio.wait([collector], timeout=_INSPECTION_INTERVAL_S))[0]:
