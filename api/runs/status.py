@@ -35,8 +35,8 @@ from iarnet.store.base import Store
 QUERY_TIMEOUT, _QUICK_QUERY_TIMEOUT = timedelta(seconds=5), timedelta(seconds=1)
 # Polling intervals. A query that races with the end of a run makes a worker replay the whole history.
 _MIN_POLL_INTERVAL_S, _MAX_POLL_INTERVAL_S = 0.3, 1.0
-# Added polling interval per component, because each makes a query more expensive.
-_POLL_INTERVAL_PER_COMPONENT_S = 0.02
+# Added polling interval per component, because each makes a query more expensive, and a batch reports once a second.
+_POLL_INTERVAL_PER_COMPONENT_S = 0.05
 _WORKFLOW_ID_PREFIXES = ("import", "analyze", "plan", "change", "watch", "select", "bind", "rotate", "serve")
 _CLOSED_STATUSES = {
     WorkflowExecutionStatus.COMPLETED,
