@@ -1,5 +1,8 @@
 """Fencing by epoch: only the newest change of an application may modify its resources."""
 
+import asyncio
+from weakref import WeakValueDictionary
+
 from iarnet.errors import StaleEpoch
 from iarnet.providers.docker.container_spec import APP_LABEL, EPOCH_LABEL, OWNER_LABEL
 from iarnet.providers.docker_engine.client import DockerEngineClient
@@ -13,6 +16,7 @@ class EpochFence:
         self._owner = owner
         self._provider_id = provider_id
         self._newest: dict[str, int] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def admit(self, app: str, epoch: int) -> None:
         """Record the epoch as the application's newest. Raises `StaleEpoch` if a newer one was seen."""
@@ -29,8 +33,9 @@ class EpochFence:
         """Return the application's newest epoch, or 0."""
         if app in self._newest:
             return self._newest[app]
-        # A concurrent call may record an epoch while the labels are read.
-        return max(await self._newest_in_labels(app), self._newest.get(app, 0))
+        # The instances that start together wait for the first one, which records its epoch.
+        async with self._locks.setdefault(app, asyncio.Lock()):
+            return self._newest[app] if app in self._newest else await self._newest_in_labels(app)
 
     def reset(self, app: str, epoch: int) -> None:
         """Drop the epoch of a removed application, unless a newer change has been seen.
