@@ -12,7 +12,7 @@ import threading
 import time
 import traceback
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
@@ -41,11 +41,21 @@ class Call(NamedTuple):
             coroutine of its asyncio task or controller, such as `TaskDispatcher.dispatch`.
         text: The start of the statement, or a request such as `GET /containers/*/json`.
         started_at: Unix time in seconds.
+        attempt: Identifies the attempt of an activity, as `WORKFLOW_ID/RUN_ID/ACTIVITY_ID/NUMBER`; otherwise empty.
+        callers: The coroutines that awaited it, outermost first.
     """
 
     origin: str
     text: str
     started_at: float
+    attempt: str = ""
+    callers: Sequence[str] = ()
+
+
+class _Origin(NamedTuple):
+    name: str = ""
+    attempt: str = ""
+    callers: Sequence[str] = ()
 
 
 @dataclass
@@ -99,7 +109,9 @@ def _run_and_record() -> None:
     get_origin = _track_origins()
 
     def record(kind: str, text: str) -> None:
-        os.write(file, f"{json.dumps([kind, get_origin(), text, time.time()])}\n".encode())
+        origin = get_origin()
+        call = Call(origin.name, text, time.time(), origin.attempt, origin.callers)
+        os.write(file, f"{json.dumps([kind, *call])}\n".encode())
 
     def send(client: docker.APIClient, request: requests.PreparedRequest, **options: Any) -> requests.Response:
         path = re.sub(r"^/v[\d.]+", "", request.path_url.partition("?")[0])
@@ -114,17 +126,19 @@ def _run_and_record() -> None:
     node_fork.run_command("up")
 
 
-def _track_origins() -> Callable[[], str]:
+def _track_origins() -> Callable[[], _Origin]:
     """Make threads inherit the origin of their work, and return the function that tells the current one."""
-    origins: dict[threading.Thread, str] = {}
+    origins: dict[threading.Thread, _Origin] = {}
     submit, start = ThreadPoolExecutor.submit, threading.Thread.start
 
-    def get_origin() -> str:
-        if activity.in_activity():
-            return activity.info().activity_type
+    def get_origin() -> _Origin:
         stack = (frame.f_code for frame, _ in traceback.walk_stack(inspect.currentframe()))
-        coroutines = [code.co_qualname for code in stack if _is_origin(code)]
-        return coroutines[-1] if coroutines else origins.get(threading.current_thread(), "")
+        callers = [code.co_qualname for code in stack if _is_origin(code)][::-1]
+        if activity.in_activity():
+            info = activity.info()
+            attempt = f"{info.workflow_id}/{info.workflow_run_id}/{info.activity_id}/{info.attempt}"
+            return _Origin(info.activity_type, attempt, callers)
+        return _Origin(callers[0], "", callers) if callers else origins.get(threading.current_thread(), _Origin())
 
     def submit_with_origin(
         pool: ThreadPoolExecutor, work: Callable[..., Any], /, *args: Any, **kw: Any
