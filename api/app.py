@@ -4,7 +4,7 @@ import asyncio
 from functools import cache, partial
 from typing import Any
 
-from fastapi import APIRouter, FastAPI
+from fastapi import FastAPI
 from fastapi.openapi.constants import REF_TEMPLATE
 from fastapi.openapi.utils import get_openapi
 from fastapi.routing import APIRoute
@@ -29,6 +29,7 @@ from api.middleware.stream_revocation import StreamRevocationMiddleware
 from api.openapi import swagger_ui
 from api.openapi.schema import tighten_openapi_schema
 from api.permissions import deny_if_undeclared, list_public_paths
+from api.router import Router
 from api.routes import (
     adoptions,
     alert_receivers,
@@ -185,9 +186,9 @@ TAGS = [
 ]
 
 
-def _create_compat_alias(router: APIRouter) -> APIRouter:
+def _create_compat_alias(router: Router) -> Router:
     """Return a router that serves the same routes without the `/api/v1` prefix, under distinct operation IDs."""
-    alias = APIRouter(tags=["compat"])
+    alias = Router(tags=["compat"])
     for route in router.routes:
         assert isinstance(route, APIRoute)
         assert route.operation_id

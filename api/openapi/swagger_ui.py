@@ -3,14 +3,16 @@
 Opening it with `?token=` pre-authorizes requests and removes the token from the address bar.
 """
 
+import asyncio
 from importlib.resources import files
 
 import fastapi_offline
-from fastapi import APIRouter, Request
+from fastapi import Request
 from fastapi.responses import HTMLResponse, JSONResponse, Response
 from starlette.staticfiles import StaticFiles
 
 from api.permissions import require
+from api.router import Router
 
 _PAGE = """<!doctype html>
 <html lang="en">
@@ -40,7 +42,7 @@ _CONTENT_SECURITY_POLICY = (
     "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
 )
 
-router = APIRouter(include_in_schema=False, dependencies=[require("docs.read", "node")])
+router = Router(include_in_schema=False, dependencies=[require("docs.read", "node")])
 _FILES = StaticFiles(directory=str(files(fastapi_offline) / "static"))
 
 
@@ -61,4 +63,4 @@ async def _get_file(name: str, request: Request) -> Response:
 
 @router.get("/openapi.json")
 async def _get_schema(request: Request) -> JSONResponse:
-    return JSONResponse(request.app.openapi())
+    return JSONResponse(await asyncio.to_thread(request.app.openapi))  # it builds every route

@@ -2,19 +2,20 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Depends, Path
+from fastapi import Depends, Path
 from pydantic import ConfigDict
 
 from api.context import require_leader
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import SelectedProjectDep, get_project, require
+from api.router import Router
 from iarnet.errors import AlreadyExists, Conflict, NotFound, PrerequisiteMissing, StoreUnavailable
 from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.models.base import AppName, PlainText, Value
 from iarnet.models.control import AdoptableApp, AdoptRequest, AdoptResult
 
-router = APIRouter(prefix="/api/v1/adoptions", tags=["network"])
+router = Router(prefix="/api/v1/adoptions", tags=["network"])
 
 
 class AdoptableAppList(Value):

@@ -3,7 +3,7 @@
 from secrets import token_hex
 from typing import Annotated, Literal
 
-from fastapi import APIRouter, Body, Request
+from fastapi import Body, Request
 from pydantic import Field
 
 from api.alert_scope import AlertScopeDep, VisibleScopesDep
@@ -11,6 +11,7 @@ from api.audit import get_request_audit
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from iarnet.errors import Conflict, DeliveryFailed, InvalidUrl, NotFound
 from iarnet.models.alert import DeliveryStatus, Receiver, ReceiverRecord, receiver_secret_prefix
 from iarnet.models.alert_rule import ReceiverName, Severity
@@ -18,7 +19,7 @@ from iarnet.models.base import Timestamp, Value
 from iarnet.models.project import is_visible
 from iarnet.monitoring.alerts.delivery import get_retry_time
 
-router = APIRouter(prefix="/api/v1/alert-receivers", tags=["alerts"])
+router = Router(prefix="/api/v1/alert-receivers", tags=["alerts"])
 
 
 class ReceiverSettings(Value):

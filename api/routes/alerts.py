@@ -4,13 +4,14 @@ from datetime import timedelta
 from secrets import token_hex
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Query
+from fastapi import Body, Query
 from pydantic import Field
 
 from api.alert_scope import AlertScopeDep, VisibleScopesDep
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.access import Resource
 from iarnet.models.alert import Alert, AlertId, Silence, SilenceMatchers
@@ -20,7 +21,7 @@ from iarnet.models.project import is_visible
 from iarnet.monitoring.alerts.rules import RuleSet
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1", tags=["alerts"])
+router = Router(prefix="/api/v1", tags=["alerts"])
 
 _NODE_HINT = "Pass --all-projects, or the query parameter `all_projects`."
 _RULE_EXAMPLES = [

@@ -4,13 +4,14 @@ from collections.abc import Sequence
 from secrets import token_hex
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Query, Response
+from fastapi import Body, Query, Response
 
 from api.context import ApiContext
 from api.deps import ContextDep, ModelEndpointDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.tasks import TasksDep
 from api.schemas.allocations import (
     AllocationList,
@@ -23,7 +24,7 @@ from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFoun
 from iarnet.models.allocation import AllocationTerms
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskId
 
-router = APIRouter(prefix="/api/v1/allocations", tags=["allocations"])
+router = Router(prefix="/api/v1/allocations", tags=["allocations"])
 
 _MAX_WAIT_S = 60
 _UNFINISHED = (*WAITING_STATES, *ACTIVE_STATES)

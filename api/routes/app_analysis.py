@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query, Response
+from fastapi import Query, Response
 from fastapi.responses import JSONResponse
 
 from api.credentials import require_git_credential
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import MayConfigureDep, require
+from api.router import Router
 from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, VariablesBody, build_git_source
@@ -25,7 +26,7 @@ from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.secrets.base import credential_secret_name
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
+router = Router(prefix="/api/v1/apps/{app}", tags=["analysis"])
 
 
 @router.post(

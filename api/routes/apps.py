@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query, Request, Response
+from fastapi import Query, Request, Response
 from pydantic import ConfigDict
 
 from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleProjectsDep, authorize_resource, require
+from api.router import Router
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
 from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, derive_name
 from api.secret_scope import SecretScopeDep
@@ -34,7 +35,7 @@ from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1/apps", tags=["applications"])
+router = Router(prefix="/api/v1/apps", tags=["applications"])
 
 
 class AppAccepted(RunAccepted):

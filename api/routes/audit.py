@@ -4,13 +4,14 @@ from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Depends, Query
+from fastapi import Body, Depends, Query
 from fastapi.responses import StreamingResponse
 from pydantic import AwareDatetime, Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleProjectsDep, require
+from api.router import Router
 from iarnet.errors import NotFound
 from iarnet.models.audit import (
     MAX_SEQUENCE,
@@ -23,7 +24,7 @@ from iarnet.models.audit import (
 from iarnet.models.base import Value
 from iarnet.models.project import DEFAULT_PROJECT
 
-router = APIRouter(prefix="/api/v1/audit", tags=["audit"])
+router = Router(prefix="/api/v1/audit", tags=["audit"])
 
 _READ = [require("audit.read", "node")]
 _VERIFY = [require("audit.verify", "node")]

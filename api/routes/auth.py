@@ -4,7 +4,7 @@ import html
 from typing import Annotated
 from urllib.parse import urlsplit
 
-from fastapi import APIRouter, Depends, Query, Request, Response
+from fastapi import Depends, Query, Request, Response
 from fastapi.responses import HTMLResponse, RedirectResponse
 
 from api.audit import LOGIN_ACTION, audit_sign_in
@@ -13,6 +13,7 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.middleware.auth import DEFAULT_PORTS
 from api.permissions import PUBLIC, PrincipalDep, require
+from api.router import Router
 from api.schemas.auth import (
     Caller,
     LoginBody,
@@ -53,7 +54,7 @@ async def forbid_caching(response: Response) -> None:
     response.headers.update(_NO_STORE)
 
 
-router = APIRouter(prefix=_PREFIX, tags=["authentication"], dependencies=[Depends(forbid_caching)])
+router = Router(prefix=_PREFIX, tags=["authentication"], dependencies=[Depends(forbid_caching)])
 
 
 @router.get(

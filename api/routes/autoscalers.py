@@ -2,12 +2,13 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 from pydantic import ConfigDict, JsonValue
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.validation.reference_checks import check_component_exists
 from api.validation.resource_apps import ORDINARY_APP
 from iarnet.apps.autoscaling.replicas import require_measured_metrics, require_scalable
@@ -16,7 +17,7 @@ from iarnet.models.autoscaler import Autoscaler, AutoscalerStatus, ScalingPolicy
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1/apps/{app}/autoscalers", tags=["changes"])
+router = Router(prefix="/api/v1/apps/{app}/autoscalers", tags=["changes"])
 
 _POLICY: dict[str, JsonValue] = {"min_replicas": 2, "max_replicas": 10, "cpu_percent": 70}
 _SCHEDULE = {"cron": "0 8 * * 1-5", "duration_s": 36_000, "min_replicas": 4, "timezone": "Europe/Berlin"}

@@ -2,17 +2,18 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from api.router import Router
 from api.views.availability import AvailabilityList, AvailabilityReport, build_availability_report, list_availability
 from iarnet.errors import NotFound
 from iarnet.models.availability import AvailabilityWindow
 from iarnet.models.base import AppName
 
-router = APIRouter(prefix="/api/v1", tags=["usage"])
+router = Router(prefix="/api/v1", tags=["usage"])
 
 _WindowQuery = Annotated[AvailabilityWindow, Query(description="How far back to look.")]
 

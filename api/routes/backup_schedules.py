@@ -2,11 +2,12 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from api.router import Router
 from iarnet.data.backups.plans import require_no_model_server
 from iarnet.errors import NotFound
 from iarnet.models.backup_recurrence import Recurrence
@@ -14,7 +15,7 @@ from iarnet.models.backup_schedule import BackupSchedule, ScheduleSettings
 from iarnet.models.backup_target import NodeSchedule, TargetName
 from iarnet.models.base import AppName, Timestamp, Value
 
-router = APIRouter(prefix="/api/v1/backup-schedules", tags=["backups"])
+router = Router(prefix="/api/v1/backup-schedules", tags=["backups"])
 
 _EXAMPLES = [{"every_hours": 6, "target": "offsite", "retention": {"last": 4, "daily": 14}}, {"enabled": False}]
 

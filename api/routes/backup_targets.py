@@ -5,7 +5,7 @@ import re
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 from pydantic import Field
 
 from api.access import authorize
@@ -13,6 +13,7 @@ from api.credentials import assign_credentials
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.schemas.requests import SecretName
 from api.secret_scope import SecretScope, SecretScopeDep
 from iarnet.data.backups.targets import build_local_target
@@ -33,7 +34,7 @@ from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget, OpenTargetRe
 from iarnet.models.base import PlainText, Value
 from iarnet.models.credential import CredentialScope
 
-router = APIRouter(prefix="/api/v1/backup-targets", tags=["backups"])
+router = Router(prefix="/api/v1/backup-targets", tags=["backups"])
 
 # Without user information or escapes, restic and Python read the same host from a URL.
 _S3_URL = re.compile(

@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Path, Query, Request
+from fastapi import Body, Path, Query, Request
 from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, authorize_resource, require
+from api.router import Router
 from api.runs.starter import RunAccepted, WorkflowStarter
 from iarnet.apps.recreation.resources import create_resource_like
 from iarnet.data.backups.backup_plan import plan_backup
@@ -48,7 +49,7 @@ from iarnet.models.backup_target import TargetName
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Value
 from iarnet.models.workload import is_task_app
 
-router = APIRouter(prefix="/api/v1", tags=["backups"])
+router = Router(prefix="/api/v1", tags=["backups"])
 
 BackupIdPath = Annotated[str, Path(pattern=BACKUP_ID_PATTERN, examples=["3f9c1a7be204"])]
 _START_ERRORS = (

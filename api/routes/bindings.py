@@ -3,7 +3,7 @@
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Path, Query, Request, Response
+from fastapi import Body, Path, Query, Request, Response
 
 from api.access import authorize
 from api.context import ApiContext
@@ -11,6 +11,7 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.model_bindings import find_named_model, require_known_models
 from api.permissions import PrincipalDep, authorize_resource, require
+from api.router import Router
 from api.runs.starter import RunAccepted
 from iarnet.data.bindings.rotation import require_rotatable
 from iarnet.data.bindings.status import BindingStatus, describe_binding
@@ -31,7 +32,7 @@ from iarnet.models.base import AppName, Value
 from iarnet.models.model_binding import name_model_binding
 from iarnet.models.resource_binding import BindingOptions, BindRequest, RotateRequest, UnbindRequest
 
-router = APIRouter(prefix="/api/v1", tags=["resources"])
+router = Router(prefix="/api/v1", tags=["resources"])
 
 _ResourceName = Annotated[AppName, Path(examples=["main"])]
 _RUN_ERRORS = (NotFound, Conflict, ChangeInProgress, PrerequisiteMissing)

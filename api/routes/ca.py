@@ -1,15 +1,15 @@
 """Route that exports the internal CA's certificate."""
 
-from fastapi import APIRouter
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from iarnet.errors import PrerequisiteMissing
 from iarnet.models.base import Value
 
-router = APIRouter(prefix="/api/v1", tags=["communication"])
+router = Router(prefix="/api/v1", tags=["communication"])
 
 
 class CaCertificateView(Value):

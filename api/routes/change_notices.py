@@ -4,10 +4,11 @@ import asyncio
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Query, WebSocket, WebSocketDisconnect, status
+from fastapi import Query, WebSocket, WebSocketDisconnect, status
 
 from api.deps import ContextDep
 from api.permissions import PrincipalDep, VisibleProjectsDep, require
+from api.router import Router
 from api.schemas.requests import MAX_ID
 from api.streaming.change_feed import ChangeFeed, Subscription
 from api.streaming.notice_filter import NoticeFilter
@@ -15,7 +16,7 @@ from iarnet.errors import StoreUnavailable
 from iarnet.models.base import AppName
 from iarnet.store.interfaces.apps import EventRepository
 
-router = APIRouter(prefix="/api/v1", tags=["events"])
+router = Router(prefix="/api/v1", tags=["events"])
 
 _MIN_MESSAGE_INTERVAL_S = 0.1
 """A client reads the state again for each message, so changes in quick succession are sent together."""

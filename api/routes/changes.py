@@ -2,13 +2,14 @@
 
 from collections.abc import Iterable, Iterator
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 from pydantic import ConfigDict
 
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.runs.starter import RUN_EXAMPLE, RunAccepted
 from api.schemas.requests import (
     ChangeBody,
@@ -55,7 +56,7 @@ from iarnet.planning.retry_request import (
 from iarnet.secrets.base import credential_secret_name
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
+router = Router(prefix="/api/v1/apps/{app}", tags=["changes"])
 
 _CHANGE_ERRORS = error_responses(NotFound, ChangeInProgress, PrerequisiteMissing)
 _AUTOMATIC_CAUSES = ("heal", "recover", "migrate", "rollout")

@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Depends, Query
+from fastapi import Body, Depends, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.model_bindings import require_known_models
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.tasks import TasksDep, authorize_removal, authorize_specs
 from api.secret_scope import SecretScopeDep
 from api.validation.git_sources import resolve_task_source
@@ -18,7 +19,7 @@ from iarnet.models.claim import Claim, ClaimChanges, ClaimSubmission
 from iarnet.models.task import TaskId
 from iarnet.tasks.claims import ClaimService
 
-router = APIRouter(prefix="/api/v1/claims", tags=["claims"])
+router = Router(prefix="/api/v1/claims", tags=["claims"])
 
 MAX_LISTED_CLAIMS = 1000
 

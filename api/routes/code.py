@@ -3,13 +3,14 @@
 import re
 from typing import Annotated
 
-from fastapi import APIRouter, Query, Response
+from fastapi import Query, Response
 from pydantic import Field, StringConstraints
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.validation.resource_apps import ORDINARY_APP
 from iarnet.errors import (
     AccessDenied,
@@ -26,7 +27,7 @@ from iarnet.models.code import CommitDiff, CommitId, EditCommit, FileContent, Fi
 from iarnet.models.source import SourceSnapshot
 from iarnet.sources.base import CodeRepository, CommitRequest
 
-router = APIRouter(prefix="/api/v1/apps/{app}", tags=["code"])
+router = Router(prefix="/api/v1/apps/{app}", tags=["code"])
 
 MAX_LISTED_FILES = 20_000
 _ERRORS = (NotFound, SourceError, AccessDenied, SourceTooLarge, PrerequisiteMissing)

@@ -3,12 +3,13 @@
 import asyncio
 from typing import Annotated
 
-from fastapi import APIRouter, Depends, Query, Response
+from fastapi import Depends, Query, Response
 from pydantic import AwareDatetime
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, SelectedProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.views.model_usage import flush_model_usage
 from iarnet.errors import NotFound
 from iarnet.models.base import PlainText, Value
@@ -23,7 +24,7 @@ from iarnet.monitoring.metering.reports import (
     resolve_period,
 )
 
-router = APIRouter(prefix="/api/v1/costs", tags=["costs"])
+router = Router(prefix="/api/v1/costs", tags=["costs"])
 
 _READ = [require("cost.read", "project")]
 _ERRORS = error_responses(NotFound)

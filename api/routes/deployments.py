@@ -3,12 +3,13 @@
 import asyncio
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Query
+from fastapi import Path, Query
 from pydantic import Field
 
 from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
 from api.permissions import MayConfigureDep, VisibleProjectsDep, require
+from api.router import Router
 from api.schemas.requests import MAX_ID
 from api.views.configuration_masks import mask_change, mask_plan, mask_revision
 from iarnet.errors import NotFound
@@ -21,7 +22,7 @@ from iarnet.monitoring.lost_providers import load_reported_records
 from iarnet.planning.revision_diff import RevisionChange, diff_revisions
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1", tags=["deployments"], responses=error_responses(NotFound))
+router = Router(prefix="/api/v1", tags=["deployments"], responses=error_responses(NotFound))
 
 
 class DeploymentList(Value):

@@ -1,14 +1,13 @@
 """The route that lists GPUs and other devices."""
 
-from fastapi import APIRouter
-
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import AccessibleProjectsDep, require
+from api.router import Router
 from api.schemas.devices import DeviceList
 from api.views.devices import load_devices
 
-router = APIRouter(prefix="/api/v1/gpus", tags=["devices"])
+router = Router(prefix="/api/v1/gpus", tags=["devices"])
 
 
 @router.get(

@@ -5,13 +5,14 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Annotated, TypeVar
 
-from fastapi import APIRouter, Path
+from fastapi import Path
 
 from activities.certificates import ensure_certificate_watch
 from api.context import ApiContext
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
 from api.permissions import AccessDep, PrincipalDep, require
+from api.router import Router
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -31,7 +32,7 @@ from iarnet.traffic.validation import check_domain_redirect, resolve_route_port
 
 T = TypeVar("T")
 
-router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
+router = Router(prefix="/api/v1/communication", tags=["communication"])
 
 DomainPathParam = Annotated[NormalizedDomainName, Path(examples=["shop.localhost"])]
 

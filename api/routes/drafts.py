@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import suppress
 
-from fastapi import APIRouter, Depends
+from fastapi import Depends
 from pydantic import Field
 
 from activities.errors import to_deployment_failure
@@ -12,6 +12,7 @@ from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import get_accessible_projects, require
+from api.router import Router
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import OverrideMap
@@ -49,7 +50,7 @@ from iarnet.planning.override_merge import merge_overrides
 from iarnet.planning.required_variables import check_required_variables, list_unset_variables
 from iarnet.planning.revision_diff import changes_builds_or_data
 
-router = APIRouter(prefix="/api/v1", tags=["analysis"])
+router = Router(prefix="/api/v1", tags=["analysis"])
 
 _ERRORS = error_responses(NotFound, Conflict, InvalidComponent, NothingToRun, MissingVariable, PrerequisiteMissing)
 _READ_ACTIONS: dict[str, Action] = {

@@ -5,11 +5,12 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import Query
 
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
 from api.permissions import AccessDep, PrincipalDep, require
+from api.router import Router
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -40,7 +41,7 @@ from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.validation import require_component
 
-router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
+router = Router(prefix="/api/v1/communication", tags=["communication"])
 
 
 class EndpointList(Value):

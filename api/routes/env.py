@@ -4,13 +4,14 @@ import asyncio
 from contextlib import suppress
 from typing import Literal
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.runs.starter import RunAccepted
 from api.schemas.requests import EnvPatch, VariableChanges, VariablesBody
 from api.validation.reference_checks import check_components_exist
@@ -38,7 +39,7 @@ from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.override_merge import merge_overrides
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1/apps/{app}/env", tags=["settings"])
+router = Router(prefix="/api/v1/apps/{app}/env", tags=["settings"])
 
 
 class Variable(Value):

@@ -3,13 +3,14 @@
 from datetime import timedelta
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Request, Response
+from fastapi import Path, Request, Response
 from pydantic import ConfigDict, Field
 
 from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, authorize_resource, require
+from api.router import Router
 from api.routes.apps import AppAccepted
 from api.routes.gateway_updates import require_gateway
 from api.runs.starter import RUN_EXAMPLE, RunAccepted
@@ -34,7 +35,7 @@ from iarnet.models.environment import (
 from iarnet.models.workflow_io import ChangeRequest, FailurePolicy, ImportRequest
 from iarnet.sources.url import validate_ref
 
-router = APIRouter(prefix="/api/v1/apps/{app}", tags=["environments"])
+router = Router(prefix="/api/v1/apps/{app}", tags=["environments"])
 
 _PreviewName = Annotated[AppName, Path(description="The preview's application.", examples=["shop-pr-12"])]
 _CREATION_ERRORS = (NotFound, Conflict, AlreadyExists, PrerequisiteMissing)

@@ -4,13 +4,14 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import Annotated
 
-from fastapi import APIRouter, Header, Query
+from fastapi import Header, Query
 from fastapi.responses import StreamingResponse
 from fastapi.sse import ServerSentEvent
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import AccessibleProjectsDep, require
+from api.router import Router
 from api.schemas.requests import MAX_ID
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound
@@ -18,7 +19,7 @@ from iarnet.models.app import AppEvent
 from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.project import ProjectFilter
 
-router = APIRouter(prefix="/api/v1", tags=["events"])
+router = Router(prefix="/api/v1", tags=["events"])
 
 _POLL_INTERVAL_S = 0.5
 _SCAN_BATCH_SIZE = 250

@@ -2,12 +2,13 @@
 
 import asyncio
 
-from fastapi import APIRouter, WebSocket
+from fastapi import WebSocket
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes.logs import find_instances
 from api.schemas.requests import ExecBody, InteractiveExecBody
 from api.streaming.exec_memory_kills import MemoryKillReportingSession
@@ -23,7 +24,7 @@ from iarnet.providers.base import ExecSession
 from iarnet.providers.capabilities import require_exec
 from iarnet.providers.exec_result import collect_exec_result
 
-router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
+router = Router(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
 
 
 @router.post(

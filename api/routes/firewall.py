@@ -5,12 +5,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Path, Query, Request
+from fastapi import Body, Path, Query, Request
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, authorize_resource, require
+from api.router import Router
 from api.validation.resource_apps import require_not_upgrading
 from api.validation.routes import load_components
 from iarnet.errors import AlreadyExists, Conflict, InvalidComponent, NotFound
@@ -21,7 +22,7 @@ from iarnet.store.base import Store
 from iarnet.traffic.firewall.status import AppFirewall, FirewallRuleStatus, load_app_firewall
 from iarnet.traffic.validation import resolve_rule_subject
 
-router = APIRouter(prefix="/api/v1/apps/{app}/firewall", tags=["firewall"])
+router = Router(prefix="/api/v1/apps/{app}/firewall", tags=["firewall"])
 
 _CONFIRMATION_TIMEOUT_S = 15.0
 _POLL_INTERVAL_S = 0.2

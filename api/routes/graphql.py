@@ -3,15 +3,16 @@
 import asyncio
 from typing import TYPE_CHECKING
 
-from fastapi import APIRouter, FastAPI, Request, Response, WebSocket
+from fastapi import FastAPI, Request, Response, WebSocket
 
 from api.permissions import require
+from api.router import Router
 from api.schemas.graphql import GraphQLRequest
 
 if TYPE_CHECKING:
     from api.graphql.server import GraphQLServer
 
-router = APIRouter()
+router = Router()
 
 # Every token has this action, unless it is for models. Each field is authorized by the REST route that it calls.
 _SIGNED_IN = [require("account.read", "user")]

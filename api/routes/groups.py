@@ -4,13 +4,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Annotated
 
-from fastapi import APIRouter, Depends, Response
+from fastapi import Depends, Response
 from pydantic import Field
 
 from api.context import require_leader
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.schemas.requests import NameOrTitle
 from api.views import peers
 from iarnet.errors import Conflict, Forbidden, NodeUnreachable, NotFound, Unauthorized
@@ -18,7 +19,7 @@ from iarnet.federation.groups.service import GroupService
 from iarnet.models.base import PlainText, Value
 from iarnet.models.group import DEFAULT_GROUP_MEMBERS, Group, GroupMember, GroupName, MemberLimit
 
-router = APIRouter(prefix="/api/v1/groups", tags=["groups"])
+router = Router(prefix="/api/v1/groups", tags=["groups"])
 
 _READ = [require("group.read", "group")]
 _MANAGE = [require("group.manage", "group")]

@@ -2,14 +2,15 @@
 
 from typing import Literal
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.permissions import PUBLIC
+from api.router import Router
 from iarnet.models.base import Value
 
-router = APIRouter(tags=["node"])
+router = Router(tags=["node"])
 
 DependencyStatus = Literal["ok", "unreachable"]
 

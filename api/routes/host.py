@@ -1,15 +1,14 @@
 """Routes that report the hardware and the usage of the node's host."""
 
-from fastapi import APIRouter
-
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes.usage import RangeQuery
 from api.views.usage import HostUsageHistory, build_host_history, list_step_starts
 from iarnet.models.host import HostInfo, HostUsage
 
-router = APIRouter(
+router = Router(
     prefix="/api/v1/host", tags=["node"], responses=error_responses(), dependencies=[require("node.read", "node")]
 )
 

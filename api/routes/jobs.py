@@ -2,13 +2,14 @@
 
 from typing import Annotated, Literal
 
-from fastapi import APIRouter, Body, Depends, Query
+from fastapi import Body, Depends, Query
 from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.tasks import TaskList, TasksDep
 from api.validation.resource_apps import require_not_upgrading
 from iarnet.errors import (
@@ -28,7 +29,7 @@ from iarnet.models.project import is_visible
 from iarnet.models.task import Task
 from iarnet.tasks.jobs.service import Job, JobService
 
-router = APIRouter(prefix="/api/v1", tags=["jobs"])
+router = Router(prefix="/api/v1", tags=["jobs"])
 
 _OPERATE = [require("app.operate", "app")]
 _START_ERRORS = error_responses(

@@ -2,18 +2,19 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Depends
+from fastapi import Depends
 
 from api.context import require_leader
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from iarnet.errors import Conflict, NotFound, ProviderError, StoreUnavailable
 from iarnet.federation.sharing.leases import LeaseService
 from iarnet.models.base import PlainText, Value
 from iarnet.models.sharing import PeerLeaseStatus
 
-router = APIRouter(prefix="/api/v1/leases", tags=["leases"])
+router = Router(prefix="/api/v1/leases", tags=["leases"])
 
 _ERRORS = error_responses(NotFound, Conflict, ProviderError, StoreUnavailable)
 _MANAGE = [require("lease.manage", "lease")]

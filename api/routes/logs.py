@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Annotated
 
-from fastapi import APIRouter, Header, Query
+from fastapi import Header, Query
 from fastapi.responses import StreamingResponse
 from pydantic import AwareDatetime, Field, TypeAdapter, ValidationError
 
@@ -12,6 +12,7 @@ from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.streaming.log_position import EPOCH, LogPosition
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
@@ -22,7 +23,7 @@ from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.instance import Instance
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1/apps/{app}", tags=["logs"])
+router = Router(prefix="/api/v1/apps/{app}", tags=["logs"])
 
 _MAX_FOLLOWED_TAIL = 100_000
 _SEARCH = "Include only lines that contain this text, in any case. It is not a pattern."

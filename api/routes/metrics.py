@@ -4,13 +4,13 @@ import asyncio
 from contextlib import suppress
 from itertools import chain
 
-from fastapi import APIRouter
 from fastapi.responses import PlainTextResponse
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleAppsDep, VisibleProjectsDep, require
+from api.router import Router
 from api.views.apps import load_app_views
 from api.views.model_usage import list_monthly_usage
 from iarnet.errors import GatewayError, StoreUnavailable
@@ -19,7 +19,7 @@ from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.usage import sum_component_storage
 from iarnet.monitoring.lost_providers import load_reported_records
 
-router = APIRouter(tags=["node"])
+router = Router(tags=["node"])
 
 
 @router.get(

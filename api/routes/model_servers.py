@@ -2,7 +2,7 @@
 
 from typing import Self
 
-from fastapi import APIRouter, Request, Response
+from fastapi import Request, Response
 from pydantic import ConfigDict, Field, model_validator
 
 from api.access import authorize
@@ -10,6 +10,7 @@ from api.audit import get_request_audit
 from api.deps import ContextDep, InferenceDep, StarterDep
 from api.errors import error_responses
 from api.permissions import ProjectDep, require
+from api.router import Router
 from api.schemas.resources import ResourceAccepted
 from api.secret_scope import SecretScopeDep
 from api.views.managed_resources import load_resource_views
@@ -34,7 +35,7 @@ from iarnet.models.managed_resource import ResourceConfig
 from iarnet.models.model_serving import SERVE_WORKFLOW, ModelWeights, ServeRequest
 from iarnet.models.model_weights import allows_code, select_files
 
-router = APIRouter(prefix="/api/v1/models", tags=["models"])
+router = Router(prefix="/api/v1/models", tags=["models"])
 
 _SOURCE_ERRORS = (RepositoryNotFound, RefNotFound, AccessDenied, SourceError, PrerequisiteMissing)
 

@@ -3,19 +3,20 @@
 from itertools import groupby
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Request, Response
+from fastapi import Path, Request, Response
 
 from api.audit import get_request_audit
 from api.deps import ContextDep, InferenceDep, ModelEndpointDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, require
+from api.router import Router
 from api.schemas.models import AttachedServer, AttachServerBody, ModelList, ModelView
 from api.views.model_usage import list_monthly_usage
 from iarnet.errors import AlreadyExists, InvalidUrl, NotFound, ServiceError, ServiceTimeout, ServiceUnavailable
 from iarnet.inference.attached_servers import attach_server, derive_server_name, parse_server_url
 from iarnet.models.devices import ModelName
 
-router = APIRouter(prefix="/api/v1/models", tags=["models"])
+router = Router(prefix="/api/v1/models", tags=["models"])
 
 _READ = [require("node.read", "node")]
 

@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query, Response
+from fastapi import Query, Response
 from pydantic import ConfigDict
 
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, require
+from api.router import Router
 from api.runs.starter import RPC_TIMEOUT, RunAccepted
 from api.validation.reference_checks import require_no_rollout
 from iarnet.data.volumes.moves import load_move_state
@@ -20,7 +21,7 @@ from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.moves import plan_move, require_unused_spare_copy
 
-router = APIRouter(prefix="/api/v1/moves", tags=["moves"])
+router = Router(prefix="/api/v1/moves", tags=["moves"])
 
 
 class MoveBody(MoveRequest):

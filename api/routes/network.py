@@ -4,13 +4,14 @@ from collections.abc import AsyncIterator
 from datetime import timedelta
 from typing import Annotated
 
-from fastapi import APIRouter, Depends, Request
+from fastapi import Depends, Request
 from pydantic import Field
 
 from api.context import require_leader
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.views.departure import LeavePlan, load_leave_plan
 from iarnet.errors import ConfirmationRequired, Conflict, NodeUnreachable, NotFound, StoreUnavailable
 from iarnet.models.base import STRICT_NUMBER, StrictBoolean, Value
@@ -28,7 +29,7 @@ from iarnet.models.membership import (
 from iarnet.network.membership.rotation import derive_public_key, generate_recovery_key
 from iarnet.network.membership.service import Membership
 
-router = APIRouter(prefix="/api/v1/network", tags=["network"])
+router = Router(prefix="/api/v1/network", tags=["network"])
 _MANAGE = [require("network.manage", "node")]
 _INVITE = [require("network.invite", "node")]
 _READ = [require("network.read", "node")]

@@ -1,17 +1,18 @@
 """Route that describes this node."""
 
-from fastapi import APIRouter, Request
+from fastapi import Request
 
 from api.deps import ContextDep, TemporalUiDep
 from api.entry_point import get_entry_point
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.views.processes import ProcessesView, build_processes_view
 from iarnet import __version__
 from iarnet.config.sections import is_loopback
 from iarnet.models.base import Timestamp, Value
 
-router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_responses())
+router = Router(prefix="/api/v1/node", tags=["node"], responses=error_responses())
 
 
 class NodeIdentity(Value):

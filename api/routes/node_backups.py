@@ -2,18 +2,19 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import ProjectDep, require
+from api.router import Router
 from api.routes.backup_targets import OPEN_ERRORS, BackupTargetKey
 from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.backup_recurrence import Recurrence
 from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget, NodeBackupRequest, NodeSchedule, TargetName
 
-router = APIRouter(prefix="/api/v1/backup-targets/{target}", tags=["backups"])
+router = Router(prefix="/api/v1/backup-targets/{target}", tags=["backups"])
 
 _PERMISSIONS = [require("node.back_up", "node"), require("backup.manage_targets", "backup_target")]
 

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import Query
 from fastapi.responses import StreamingResponse
 from fastapi.sse import ServerSentEvent
 
@@ -12,11 +12,12 @@ from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.models.base import Value
 from iarnet.monitoring.node_log.log_buffer import CAPACITIES, LogFilter, LogLevel, NodeLogEntry
 
-router = APIRouter(prefix="/api/v1/node", tags=["node"])
+router = Router(prefix="/api/v1/node", tags=["node"])
 
 _POLL_INTERVAL_S = 0.25
 _MAX_TAIL = sum(CAPACITIES.values())

@@ -3,17 +3,18 @@
 import re
 from typing import Any
 
-from fastapi import APIRouter, Request, Response
+from fastapi import Request, Response
 
 from api.deps import InferenceDep
 from api.model_response import ModelResponse, describe_model
 from api.permissions import PrincipalDep, ProjectDep, require
+from api.router import Router
 from iarnet.errors import Forbidden
 from iarnet.inference.requests import MAX_REQUEST_BYTES, parse_request
 from iarnet.inference.router import create_unknown_model_error
 from iarnet.models.inference import ModelCaller
 
-router = APIRouter(prefix="/v1", include_in_schema=False, dependencies=[require("model.call", "model")])
+router = Router(prefix="/v1", include_in_schema=False, dependencies=[require("model.call", "model")])
 
 BODY_LIMITS = {re.compile("/v1/"): MAX_REQUEST_BYTES}
 

@@ -1,10 +1,11 @@
 """Routes for an application's overrides, which apply without a commit."""
 
-from fastapi import APIRouter, Request
+from fastapi import Request
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import authorize_resource, require
+from api.router import Router
 from api.schemas.requests import OverridesPatch
 from api.secret_scope import SecretScopeDep
 from api.validation.resource_apps import ORDINARY_APP
@@ -16,7 +17,7 @@ from iarnet.models.base import AppName
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES
 from iarnet.secrets.base import split_secret_name
 
-router = APIRouter(prefix="/api/v1/apps/{app}/settings", tags=["settings"], responses=error_responses(NotFound))
+router = Router(prefix="/api/v1/apps/{app}/settings", tags=["settings"], responses=error_responses(NotFound))
 
 
 @router.get("", operation_id="getSettings", summary="Get overrides", dependencies=[require("app.configure", "app")])

@@ -3,18 +3,19 @@
 from typing import Annotated
 from urllib.parse import quote
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.views import peers as views
 from iarnet.errors import Conflict, Forbidden, NodeUnreachable, NotFound, Unauthorized
 from iarnet.models.base import PlainText, Value
 from iarnet.models.network import LIVE_STATUSES, Peer
 
-router = APIRouter(prefix="/api/v1", tags=["peers"])
+router = Router(prefix="/api/v1", tags=["peers"])
 
 
 class PeerAddressBody(Value):

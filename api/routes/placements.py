@@ -2,7 +2,7 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Query
+from fastapi import Body, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
@@ -13,6 +13,7 @@ from api.permissions import (
     VisibleProjectsDep,
     require,
 )
+from api.router import Router
 from api.routes.tasks import TasksDep, authorize_specs
 from api.views.foreign_work import mask_explanation, mask_placements, mask_simulation
 from api.views.placements import explain_app, explain_task, list_placements
@@ -23,7 +24,7 @@ from iarnet.models.explanation import AppExplanation, PlacementRecord, TaskExpla
 from iarnet.models.simulation import Scenario, SimulationResult
 from iarnet.models.task import TaskId
 
-router = APIRouter(prefix="/api/v1", tags=["placement"])
+router = Router(prefix="/api/v1", tags=["placement"])
 
 _READ_TASKS, _READ_APPS = require("task.read", "task"), require("app.read", "app")
 

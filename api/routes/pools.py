@@ -2,17 +2,18 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Response
+from fastapi import Body, Response
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.schemas.pools import CreatePoolBody, PoolBody, PoolList, PoolStatus
 from api.views.pools import check_cloud, describe_pools, list_pool_apps, require_no_instances, resolve_pool
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import ComponentName
 
-router = APIRouter(prefix="/api/v1/pools", tags=["pools"])
+router = Router(prefix="/api/v1/pools", tags=["pools"])
 
 _READ = [require("provider.read", "provider")]
 _MANAGE = [require("provider.manage", "provider")]

@@ -4,13 +4,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Query, WebSocket, WebSocketDisconnect
+from fastapi import Query, WebSocket, WebSocketDisconnect
 from pydantic import Field, ValidationError
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes.exec import select_running_instance
 from api.streaming.exec_websocket import close_websocket_with_error
 from api.streaming.tcp_websocket import relay_tcp_connection
@@ -21,7 +22,7 @@ from iarnet.models.instance import Instance
 from iarnet.providers.capabilities import require_port_forwarding
 from iarnet.traffic.role_checks import find_backend
 
-router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
+router = Router(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
 
 # On a peer, each connection is one of 256 calls, most of which tasks and claims may need.
 _MAX_CONNECTIONS_PER_PROVIDER = 64

@@ -2,17 +2,18 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Response
+from fastapi import Path, Response
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import AccessibleProjectsDep, require
+from api.router import Router
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.base import Value
 from iarnet.models.project import PROJECT_NAME_PATTERN, Project, ProjectName
 
-router = APIRouter(prefix="/api/v1/projects", tags=["projects"])
+router = Router(prefix="/api/v1/projects", tags=["projects"])
 
 ProjectPath = Annotated[str, Path(pattern=PROJECT_NAME_PATTERN, examples=["vision"])]
 

@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query, Response
+from fastapi import Query, Response
 from pydantic import Field
 
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleAppsDep, VisibleProjectsDep, require
 from api.provider_registration import check_registration, edit_provider, register_provider, unregister_provider
+from api.router import Router
 from api.runs.starter import RPC_TIMEOUT
 from api.schemas.providers import ComputeResource, ConnectionTest, ProviderChanges, WorkloadList
 from api.views import resources
@@ -35,7 +36,7 @@ from iarnet.models.resources import Resources
 from iarnet.providers.capabilities import check_provider_access
 from iarnet.scheduling.placement.capacity import select_distinct_machines
 
-router = APIRouter(prefix="/api/v1", tags=["providers"])
+router = Router(prefix="/api/v1", tags=["providers"])
 
 
 class ProviderList(Value):

@@ -3,7 +3,7 @@
 from secrets import token_bytes
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Query, Request
+from fastapi import Body, Query, Request
 from pydantic import Field
 
 from api.audit import get_request_audit
@@ -11,6 +11,7 @@ from api.context import ApiContext
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
 from api.permissions import PUBLIC, require
+from api.router import Router
 from api.validation.resource_apps import ORDINARY_APP
 from iarnet.apps.push.payloads import parse_delivery
 from iarnet.apps.push.signatures import (
@@ -28,7 +29,7 @@ from iarnet.models.webhook import MAX_DELIVERIES, Delivery, DeliveryStatus, GitH
 from iarnet.secrets.base import webhook_secret_name
 from iarnet.sources.url import is_full_sha
 
-router = APIRouter(prefix="/api/v1", tags=["push"])
+router = Router(prefix="/api/v1", tags=["push"])
 
 WEBHOOK_PATH = "/api/v1/webhooks"
 BODY_LIMITS = {WEBHOOK_PATH: 5 * 1024 * 1024}

@@ -2,18 +2,19 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from api.router import Router
 from iarnet.errors import NotFound
 from iarnet.models.base import Value
 from iarnet.models.project import ProjectName
 from iarnet.models.quota import Quota, QuotaStatus
 
-router = APIRouter(prefix="/api/v1", tags=["quotas"])
+router = Router(prefix="/api/v1", tags=["quotas"])
 
 _READ = [require("quota.read", "project")]
 _MANAGE = [require("quota.manage", "project")]

@@ -3,12 +3,11 @@
 import asyncio
 from collections.abc import Sequence
 
-from fastapi import APIRouter
-
 from api.access import authorize
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import ReconcileBody
@@ -19,7 +18,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.store.interfaces.providers import ProviderRepository
 
-router = APIRouter(prefix="/api/v1/reconciliation", tags=["providers"])
+router = Router(prefix="/api/v1/reconciliation", tags=["providers"])
 
 
 class ReconciliationView(Value):

@@ -2,19 +2,20 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Query, Request
+from fastapi import Path, Query, Request
 from pydantic import AfterValidator, Field
 
 from api.audit import get_request_audit
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, require
+from api.router import Router
 from iarnet.errors import ImageUnavailable, InvalidInput, NotFound, ProviderError
 from iarnet.models.base import StrictBoolean, Value
 from iarnet.models.registry import RegistryCredential, validate_registry_host
 from iarnet.providers.registries.client import RegistryClient
 
-router = APIRouter(prefix="/api/v1/registries", tags=["registries"])
+router = Router(prefix="/api/v1/registries", tags=["registries"])
 
 _Registry = Annotated[str, Path(examples=["registry.example.com:5000"]), AfterValidator(validate_registry_host)]
 

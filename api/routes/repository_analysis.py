@@ -2,13 +2,13 @@
 
 import asyncio
 
-from fastapi import APIRouter
 from fastapi.responses import JSONResponse
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import SecretName, VariablesBody
 from api.secret_scope import SecretScopeDep
@@ -31,7 +31,7 @@ from iarnet.models.base import PlainText, Value
 from iarnet.models.source import RemoteRefs
 from iarnet.models.variables import create_placeholder_references
 
-router = APIRouter(prefix="/api/v1", tags=["analysis"])
+router = Router(prefix="/api/v1", tags=["analysis"])
 
 _ANALYSIS_TIMEOUT_S = 300.0
 

@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Query, Request, Response
+from fastapi import Path, Query, Request, Response
 
 from api.audit import get_request_audit
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import ProjectDep, VisibleProjectsDep, require
 from api.resource_operations import ResourceOperations
+from api.router import Router
 from api.schemas.resources import (
     CreateResourceBody,
     ManagedResourceList,
@@ -33,7 +34,7 @@ from iarnet.errors import (
 )
 from iarnet.models.base import AppName
 
-router = APIRouter(prefix="/api/v1", tags=["resources"])
+router = Router(prefix="/api/v1", tags=["resources"])
 
 _ResourceName = Annotated[AppName, Path(examples=["main"])]
 _CHANGE_ERRORS = (NotFound, Conflict, ChangeInProgress, PrerequisiteMissing)

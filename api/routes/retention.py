@@ -1,16 +1,16 @@
 """The route that applies the retention policy on request."""
 
-from fastapi import APIRouter
 from pydantic import Field
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from iarnet.errors import PrerequisiteMissing
 from iarnet.models.base import StrictBoolean, Value
 from iarnet.models.retention import PruneReport, PruneRequest
 
-router = APIRouter(prefix="/api/v1/node", tags=["node"])
+router = Router(prefix="/api/v1/node", tags=["node"])
 
 
 class PruneBody(Value):

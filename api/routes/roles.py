@@ -2,13 +2,14 @@
 
 from typing import Annotated, Literal, get_args
 
-from fastapi import APIRouter, Path
+from fastapi import Path
 from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.projects import ProjectPath
 from iarnet.errors import Conflict, Forbidden, InvalidInput, NotFound
 from iarnet.models.access import (
@@ -27,7 +28,7 @@ from iarnet.models.access import (
 )
 from iarnet.models.base import Value
 
-router = APIRouter(prefix="/api/v1", tags=["projects"])
+router = Router(prefix="/api/v1", tags=["projects"])
 
 _SubjectPath = Annotated[str, Path(pattern=SUBJECT_PATTERN, examples=["alice"])]
 _BINDING_PATH = "/role-bindings/{subject_kind}/{subject:path}"

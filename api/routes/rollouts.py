@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import Query
 from pydantic import ConfigDict, Field
 
 from activities.rollouts import wake_rollout_workflow
@@ -11,13 +11,14 @@ from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, require
+from api.router import Router
 from api.views.rollouts import RolloutView, load_rollout_view
 from iarnet.apps.rollouts.lifecycle import abort_rollout, promote_rollout
 from iarnet.errors import Conflict, GatewayRefused, GatewayUnavailable, NotFound, PrerequisiteMissing
 from iarnet.models.base import AppName, PlainText, StrictBoolean, Value
 from iarnet.models.rollout import Rollout, RolloutId, build_unknown_rollout_error
 
-router = APIRouter(prefix="/api/v1/rollouts", tags=["rollouts"])
+router = Router(prefix="/api/v1/rollouts", tags=["rollouts"])
 
 _DECISION_ERRORS = error_responses(NotFound, Conflict, GatewayRefused, GatewayUnavailable, PrerequisiteMissing)
 

@@ -3,19 +3,20 @@
 from collections.abc import AsyncIterator
 from typing import Annotated
 
-from fastapi import APIRouter, Path
+from fastapi import Path
 from fastapi.responses import StreamingResponse
 from fastapi.sse import ServerSentEvent
 
 from api.deps import RunsDep
 from api.errors import error_responses
 from api.permissions import MayConfigureDep, require
+from api.router import Router
 from api.runs.status import RunEnd
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound, PrerequisiteMissing
 from iarnet.models.deployment import DeploymentProgress
 
-router = APIRouter(prefix="/api/v1/runs/{workflow_id}/{run_id}", tags=["runs"])
+router = Router(prefix="/api/v1/runs/{workflow_id}/{run_id}", tags=["runs"])
 
 WorkflowId = Annotated[str, Path(pattern=r"^[A-Za-z0-9._-]{1,255}$", examples=["change.shop"])]
 RunId = Annotated[str, Path(pattern=r"^[A-Za-z0-9-]{1,64}$")]

@@ -3,13 +3,14 @@
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 from fastapi.responses import StreamingResponse
 from pydantic import Field
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleAppsDep, require
+from api.router import Router
 from api.routes.task_files import BINARY, BINARY_CONTENT, DOWNLOAD_HEADERS
 from api.runs.starter import RunAccepted
 from api.validation.reference_checks import check_component_exists, require_no_rollout
@@ -29,7 +30,7 @@ from iarnet.planning.written_files import build_volume_overrides, find_volume
 from iarnet.providers.written_paths import list_ancestors
 from iarnet.store.base import Store
 
-router = APIRouter(prefix="/api/v1", tags=["volumes"])
+router = Router(prefix="/api/v1", tags=["volumes"])
 
 _KERNEL_MOUNTS = ("/dev", "/proc", "/sys")
 

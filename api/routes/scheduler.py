@@ -2,18 +2,19 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from iarnet.models.base import Value
 from iarnet.models.scheduler import PolicyName
 from iarnet.scheduling.placement.policies import PLACEMENT_POLICIES
 
-router = APIRouter(prefix="/api/v1/scheduler", tags=["providers"])
+router = Router(prefix="/api/v1/scheduler", tags=["providers"])
 
 
 class PolicyDescription(Value):

@@ -1,12 +1,12 @@
 """Routes that manage secrets. Values are stored encrypted and never returned."""
 
-from fastapi import APIRouter
 from pydantic import Field
 
 from api.credentials import authorize_change, select_scope
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.schemas.requests import SecretBody, SecretName
 from api.secret_scope import SecretScope, SecretScopeDep
 from api.views.secret_usage import find_outdated_apps, find_secret_references
@@ -17,7 +17,7 @@ from iarnet.models.project import ProjectFilter
 from iarnet.models.variables import is_variable_secret
 from iarnet.secrets.base import qualify_secret_name
 
-router = APIRouter(prefix="/api/v1/secrets", tags=["secrets"])
+router = Router(prefix="/api/v1/secrets", tags=["secrets"])
 
 
 class SecretNames(Value):

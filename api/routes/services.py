@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import aclosing
 from typing import Annotated, Literal
 
-from fastapi import APIRouter, Header, Query, Request
+from fastapi import Header, Query, Request
 from fastapi.responses import StreamingResponse
 from fastapi.sse import ServerSentEvent
 from pydantic import Field, JsonValue
@@ -16,6 +16,7 @@ from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import (
     AlreadyExists,
@@ -42,7 +43,7 @@ from iarnet.models.service_registry import (
 )
 from iarnet.traffic.service_registry.targets import ServiceRequest
 
-router = APIRouter(prefix="/api/v1/services", tags=["services"])
+router = Router(prefix="/api/v1/services", tags=["services"])
 
 _MAX_VERSION = 2**31 - 1
 _BodyEncoding = Literal["text", "base64"]

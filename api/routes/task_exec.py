@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
-from fastapi import APIRouter, WebSocket
+from fastapi import WebSocket
 from pydantic import Field
 
 from api.access import authorize
@@ -12,6 +12,7 @@ from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.schemas.requests import OverrideValue
 from api.streaming.exec_websocket import serve_exec_session
 from iarnet.errors import Conflict, NotFound, ProviderRefused, ProviderUnavailable
@@ -26,7 +27,7 @@ from iarnet.scheduling.queue.claim_lifecycle import get_phase
 from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
 from iarnet.tasks.claim_use import ClaimUseRecorder, RecordedExecSession
 
-router = APIRouter(prefix="/api/v1/tasks/{task_id}", tags=["tasks"])
+router = Router(prefix="/api/v1/tasks/{task_id}", tags=["tasks"])
 
 _EXEC = [require("task.exec", "task")]
 _SHELL = ("sh", "-c", "cd 2>/dev/null; command -v bash >/dev/null && exec bash; exec sh")

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 from typing import Annotated
 from urllib.parse import quote
 
-from fastapi import APIRouter, Depends, Header, Query, Request
+from fastapi import Depends, Header, Query, Request
 from fastapi.responses import StreamingResponse
 from pydantic import Field
 from starlette.requests import ClientDisconnect
@@ -16,6 +16,7 @@ from starlette.requests import ClientDisconnect
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.task_exec import get_permitted_task
 from api.routes.tasks import TasksDep
 from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
@@ -26,7 +27,7 @@ from iarnet.providers.file_archive import CHUNK_BYTES
 from iarnet.providers.file_transfer import measure_room
 from iarnet.tasks.files import Download
 
-router = APIRouter(prefix="/api/v1", tags=["tasks"])
+router = Router(prefix="/api/v1", tags=["tasks"])
 
 _AttemptQuery = Annotated[
     int | None, Query(ge=1, description="The attempt whose outputs are meant. By default, the last that has any.")

@@ -3,18 +3,19 @@
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.tasks import authorize_specs
 from iarnet.errors import NotFound
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.task import TaskSpec
 from iarnet.models.task_template import TaskTemplate, TaskTemplateDefinition, TemplateArguments
 
-router = APIRouter(prefix="/api/v1/task-templates", tags=["tasks"])
+router = Router(prefix="/api/v1/task-templates", tags=["tasks"])
 
 _READ = [require("task.read", "task")]
 # Whoever stores a template decides what others run, so managing tasks is not enough.

@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Sequence
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Depends, Header, Query
+from fastapi import Body, Depends, Header, Query
 from fastapi.responses import StreamingResponse
 from fastapi.sse import ServerSentEvent
 
@@ -13,6 +13,7 @@ from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.model_bindings import require_known_models
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.secret_scope import SecretScopeDep
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.validation.git_sources import resolve_task_source
@@ -33,7 +34,7 @@ from iarnet.scheduling.queue.task_queue import order_queue
 from iarnet.tasks.own_volume import get_volume_state, list_kept_volumes, needs_own_volume
 from iarnet.tasks.service import TaskService
 
-router = APIRouter(prefix="/api/v1/tasks", tags=["tasks"])
+router = Router(prefix="/api/v1/tasks", tags=["tasks"])
 
 _MAX_WAIT_S = 60
 _READ = [require("task.read", "task")]

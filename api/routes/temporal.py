@@ -6,18 +6,19 @@ They respond with 200, not 201, so they accept no idempotency key and their resp
 from datetime import timedelta
 from urllib.parse import quote, urlencode
 
-from fastapi import APIRouter, Request
+from fastapi import Request
 from pydantic import ConfigDict, Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.temporal.ui_proxy import SIGN_IN_PATH
 from iarnet.config.sections import SocketAddress
 from iarnet.errors import NotFound
 from iarnet.models.base import Timestamp, Value
 
-router = APIRouter(prefix="/api/v1/temporal", tags=["runs"], responses=error_responses(NotFound))
+router = Router(prefix="/api/v1/temporal", tags=["runs"], responses=error_responses(NotFound))
 
 _LINK_LIFETIME, _PROFILE_LIFETIME = timedelta(hours=8), timedelta(days=90)
 

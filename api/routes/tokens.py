@@ -2,13 +2,14 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Depends, Path, Query
+from fastapi import Depends, Path, Query
 from pydantic import Field
 
 from api.access import authorize
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.router import Router
 from api.routes.auth import forbid_caching
 from iarnet.access.identity.api_tokens import create_api_token
 from iarnet.access.identity.opaque_tokens import ID_PATTERN
@@ -18,7 +19,7 @@ from iarnet.models.access import LOCAL_ADMINISTRATOR, Resource
 from iarnet.models.base import STRICT_NUMBER, PlainText, StrictBoolean, Value
 from iarnet.models.user import Credential, TokenScope, UserName
 
-router = APIRouter(prefix="/api/v1", tags=["users"])
+router = Router(prefix="/api/v1", tags=["users"])
 
 _DAY_S = 86400
 

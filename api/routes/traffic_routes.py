@@ -3,11 +3,10 @@
 from collections.abc import Sequence
 from functools import partial
 
-from fastapi import APIRouter
-
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
 from api.permissions import AccessDep, require
+from api.router import Router
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -35,7 +34,7 @@ from iarnet.store.base import Store
 from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 
-router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
+router = Router(prefix="/api/v1/communication", tags=["communication"])
 
 
 class RouteList(Value):

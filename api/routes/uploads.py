@@ -5,13 +5,14 @@ import sys
 import tempfile
 from typing import IO, Annotated
 
-from fastapi import APIRouter, Query, Request
+from fastapi import Query, Request
 from pydantic import Field
 from starlette.requests import ClientDisconnect
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.task_files import BINARY_CONTENT
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SourceTooLarge
 from iarnet.models.base import Value
@@ -29,7 +30,7 @@ from iarnet.models.upload import (
 from iarnet.sources.generated_commits import build_commit_objects, describe_file
 from iarnet.sources.uploads import ID_BYTES, read_blob_chunks, split_blob
 
-router = APIRouter(prefix="/api/v1/uploads", tags=["applications"])
+router = Router(prefix="/api/v1/uploads", tags=["applications"])
 
 BODY_LIMITS = {router.prefix: 12 * MIB, f"{router.prefix}/content": sys.maxsize}
 """The list of files limits the size of their content."""

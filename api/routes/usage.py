@@ -2,11 +2,12 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from api.router import Router
 from api.routes.providers import get_provider
 from api.views.usage import (
     AppUsage,
@@ -28,7 +29,7 @@ from iarnet.models.base import AppName, PlainText
 from iarnet.models.usage import UsageRange
 from iarnet.monitoring.lost_providers import load_reported_records
 
-router = APIRouter(prefix="/api/v1", tags=["usage"])
+router = Router(prefix="/api/v1", tags=["usage"])
 
 RangeQuery = Annotated[UsageRange, Query(alias="range", description="How far back to look.")]
 

@@ -1,17 +1,17 @@
 """Routes with which administrators manage users."""
 
-from fastapi import APIRouter
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.access import SubjectName
 from iarnet.models.base import StrictBoolean, Value
 from iarnet.models.user import MAX_GROUPS, RESERVED_USER_NAMES, LocalUserName, Password, User, UserName
 
-router = APIRouter(prefix="/api/v1/users", tags=["users"])
+router = Router(prefix="/api/v1/users", tags=["users"])
 
 
 class UserBody(Value):

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Annotated, Literal
 from urllib.parse import quote
 
-from fastapi import APIRouter, Depends, Query, Request, WebSocket, WebSocketDisconnect
+from fastapi import Depends, Query, Request, WebSocket, WebSocketDisconnect
 from fastapi.responses import StreamingResponse
 from starlette.requests import ClientDisconnect, HTTPConnection
 from starlette.routing import compile_path
@@ -21,6 +21,7 @@ from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses, to_iarnet_error
 from api.permissions import authorize_resource, require
+from api.router import Router
 from api.routes.task_exec import get_permitted_task
 from api.routes.task_files import BINARY, BINARY_CONTENT, DOWNLOAD_HEADERS
 from api.runs.starter import WorkflowStarter
@@ -46,7 +47,7 @@ from iarnet.models.volume_transfer import StoredVolumeFile, TransferRequest, Vol
 from iarnet.providers.base import ExecSession
 from iarnet.runtime.exec_protocol import STATUS, STDIN, STDOUT, encode_exec_frame
 
-router = APIRouter(prefix="/api/v1", tags=["volumes"])
+router = Router(prefix="/api/v1", tags=["volumes"])
 
 _APP_VOLUME, _TASK_VOLUME = "/volumes/{app}/{component}/{volume}", "/tasks/{task_id}/volume"
 BODY_LIMITS = {compile_path(f"{router.prefix}{each}/content")[0]: sys.maxsize for each in (_APP_VOLUME, _TASK_VOLUME)}

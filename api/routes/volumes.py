@@ -1,12 +1,12 @@
 """Routes that list and delete volumes, and confirm their location."""
 
-from fastapi import APIRouter
 from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleAppsDep, VisibleProjectsDep, require
+from api.router import Router
 from api.views.volumes import VolumeView, list_volume_views
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
 from iarnet.models.base import AppName, ComponentName, PlainText, Value
@@ -17,7 +17,7 @@ from iarnet.models.volume_helper import is_volume_helper
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.unconfirmed_volumes import select_unconfirmed_volumes
 
-router = APIRouter(prefix="/api/v1/volumes", tags=["volumes"])
+router = Router(prefix="/api/v1/volumes", tags=["volumes"])
 
 
 class VolumeList(Value):

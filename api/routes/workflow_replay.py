@@ -1,15 +1,14 @@
 """Route that checks a recorded workflow run for nondeterminism."""
 
-from fastapi import APIRouter
-
 from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
 from api.permissions import AccessDep, require
+from api.router import Router
 from api.schemas.requests import ReplayBody
 from iarnet.errors import NotFound, PrerequisiteMissing
 from iarnet.models.workflow_io import ReplayReport
 
-router = APIRouter(prefix="/api/v1", tags=["runs"])
+router = Router(prefix="/api/v1", tags=["runs"])
 
 
 @router.post(

@@ -38,6 +38,8 @@ class Value(BaseModel):
         validate_default=True,
         # Infinity and NaN would be stored as null, and the document could never be read again.
         allow_inf_nan=False,
+        # A process uses a fraction of the models, and their validators would take more memory than all other code.
+        defer_build=True,
     )
 
 

@@ -28,7 +28,8 @@ class ModelFile(Value):
 class ModelShape(Value):
     """The dimensions of a model, from `config.json` or a GGUF header. Zero means unknown."""
 
-    architecture: str = Field(default="", pattern=r"^[\w.-]{0,100}$", examples=["LlamaForCausalLM"])
+    # A counted repetition of `\w` would compile to a copy of Unicode's letters for each character.
+    architecture: str = Field(default="", pattern=r"^[\w.-]*$", max_length=100, examples=["LlamaForCausalLM"])
     layers: _Dimension = 0
     kv_heads: _Dimension = 0
     head_size: _Dimension = 0
@@ -68,7 +69,7 @@ class ModelWeights(Value):
 class HubSource(Value):
     """A commit of a repository on Hugging Face. `token_secret` is the stored name of an access token."""
 
-    repository: str = Field(pattern=r"^\w[\w.-]{0,95}/\w[\w.-]{0,95}$")
+    repository: str = Field(pattern=r"^\w[\w.-]*/\w[\w.-]*$", max_length=193)
     commit: str = Field(pattern=r"^[0-9a-f]{40}$")
     token_secret: str = ""
 

@@ -1,7 +1,8 @@
 """Column types for UTC timestamps and JSON documents."""
 
+from collections.abc import Callable
 from datetime import UTC, datetime
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -46,12 +47,13 @@ class JsonDocument(TypeDecorator[Any]):
         super().__init__()
         self.kind = kind
         self.cache_size = cache_size
-        self._adapter: TypeAdapter[Any] = TypeAdapter(kind)
-        self._parse = lru_cache(cache_size)(partial(self._adapter.validate_json, extra="ignore"))
+        # Built on first use, because most tables of a node are empty.
+        self._get_adapter: Callable[[], TypeAdapter[Any]] = cache(partial(TypeAdapter, kind))
+        self._parse = lru_cache(cache_size)(lambda text: self._get_adapter().validate_json(text, extra="ignore"))
 
     def process_bind_param(self, value: Any, dialect: Dialect) -> str | None:
         """Serialize a value to JSON."""
-        return None if value is None else self._adapter.dump_json(value).decode()
+        return None if value is None else self._get_adapter().dump_json(value).decode()
 
     def process_result_value(self, value: str | None, dialect: Dialect) -> Any:
         """Parse and validate a stored value."""

@@ -25,7 +25,6 @@ from sqlalchemy import (
 from sqlalchemy.types import TypeEngine
 
 from iarnet.errors import Conflict, StoreUnavailable
-from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.columns import UtcDateTime
 from iarnet.store.database import format_database_url, translate_database_errors
 from iarnet.store.environment_links import renew_restored_previews
@@ -64,6 +63,9 @@ def write_snapshot(connection: Connection, file: Path) -> None:
     Raises:
         InvalidConfig: The schema is from a pre-release or a newer version.
     """
+    # Imported lazily: a node whose schema is current needs Alembic only for its backups.
+    from iarnet.store.alembic_runner import run_migrations
+
     if connection.dialect.name == "postgresql":
         connection.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY")
     revision = _require_known_revision(connection)

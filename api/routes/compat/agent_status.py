@@ -2,18 +2,17 @@
 
 from typing import Literal
 
-from fastapi import APIRouter
-
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes.compat.nodes import CompatNodeResources, describe_node_resources
 from api.views.peers import list_nodes
 from iarnet.errors import Conflict
 from iarnet.models.devices import GPU
 from iarnet.scheduling.placement.devices import mark_used
 
-router = APIRouter(tags=["compat"])
+router = Router(tags=["compat"])
 
 
 class CompatAgentStatus(CompatNodeResources):

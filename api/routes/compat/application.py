@@ -2,12 +2,13 @@
 
 import asyncio
 
-from fastapi import APIRouter, Query, Response
+from fastapi import Query, Response
 from pydantic import Field
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from api.router import Router
 from api.routes.app_analysis import load_latest_analysis
 from api.routes.apps import create_and_import_app, start_app_deletion
 from api.routes.logs import read_log_tail
@@ -34,7 +35,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest, ImportAppResult, ImportRequest
 
-router = APIRouter(prefix="/application/apps", tags=["compat"])
+router = Router(prefix="/application/apps", tags=["compat"])
 
 _ANALYSIS_TIMEOUT_S = 300.0
 

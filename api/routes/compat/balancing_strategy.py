@@ -2,17 +2,18 @@
 
 from typing import Annotated, Literal, get_args
 
-from fastapi import APIRouter, Body
+from fastapi import Body
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes import scheduler
 from iarnet.models.base import Value
 from iarnet.models.scheduler import POLICY_NAMES
 
-router = APIRouter(prefix="/api/balancing-strategy", tags=["compat"])
+router = Router(prefix="/api/balancing-strategy", tags=["compat"])
 
 BalancingStrategy = Literal[
     "Default",

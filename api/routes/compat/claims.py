@@ -2,10 +2,11 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Query
+from fastapi import Body, Query
 
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.claims import MAX_LISTED_CLAIMS, ClaimsDep
 from api.routes.tasks import authorize_removal
 from api.schemas.compat_claim import (
@@ -26,7 +27,7 @@ from iarnet.errors import (
 )
 from iarnet.models.task import TaskId
 
-router = APIRouter(tags=["compat"])
+router = Router(tags=["compat"])
 
 _RUN = [require("task.run", "task")]
 _READ = [require("task.read", "task")]

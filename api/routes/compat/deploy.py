@@ -2,12 +2,13 @@
 
 from typing import Literal
 
-from fastapi import APIRouter, Request, Response
+from fastapi import Request, Response
 
 from api.audit import get_request_audit
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, PrincipalDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.changes import deploy_app, start_app
 from api.runs.starter import RunAccepted
 from api.schemas.compat_application import Application, to_application
@@ -19,7 +20,7 @@ from iarnet.errors import ChangeInProgress, NotFound, PrerequisiteMissing
 from iarnet.models.access import Principal
 from iarnet.models.base import AppName, Value
 
-router = APIRouter(prefix="/api", tags=["compat"])
+router = Router(prefix="/api", tags=["compat"])
 
 
 class CompatDeployBody(Value):

@@ -1,15 +1,16 @@
 """The documented routes `/api/node` and `/api/resources/usage`."""
 
-from fastapi import APIRouter, Request
+from fastapi import Request
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes import host, node
 from iarnet.models.base import Value
 
-router = APIRouter(
+router = Router(
     prefix="/api", tags=["compat"], responses=error_responses(), dependencies=[require("node.read", "node")]
 )
 

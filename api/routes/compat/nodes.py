@@ -4,12 +4,13 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Literal
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.router import Router
 from api.routes import peers
 from api.views.peers import list_nodes
 from iarnet.config.sections import SocketAddress, parse_address
@@ -20,7 +21,7 @@ from iarnet.models.network import LIVE_STATUSES, NodeInfo, NodeMode, Peer, PeerS
 from iarnet.models.peer_feed import DiscoveredProviderStatus, describe_discovered_provider
 from iarnet.models.resources import MIB
 
-router = APIRouter(tags=["compat"])
+router = Router(tags=["compat"])
 
 CompatHealth = Literal["healthy", "suspect", "unhealthy"]
 _HEALTH: dict[PeerStatus, CompatHealth] = {"alive": "healthy", "suspect": "suspect"}

@@ -1,11 +1,12 @@
 """The `/resource` routes of the unversioned compatibility API."""
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.provider_registration import register_provider
+from api.router import Router
 from api.schemas import compat
 from api.schemas.requests import derive_name
 from iarnet.errors import (
@@ -16,7 +17,7 @@ from iarnet.errors import (
 )
 from iarnet.models.provider import ProviderRegistration, ProviderState, ProviderType
 
-router = APIRouter(prefix="/resource", tags=["compat"])
+router = Router(prefix="/resource", tags=["compat"])
 
 _PROVIDER_TYPES: dict[str, ProviderType] = {
     "docker": "docker",

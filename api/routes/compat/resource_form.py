@@ -1,18 +1,19 @@
 """The documented `/api/resources` routes, which the console's Providers page uses."""
 
-from fastapi import APIRouter, Response
+from fastapi import Response
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.provider_registration import register_provider
+from api.router import Router
 from api.schemas.providers import ComputeResource, ComputeResourceList, ResourceForm
 from api.schemas.requests import derive_name
 from api.views import resources as views
 from iarnet.errors import AlreadyExists, InvalidInput, ProviderRefused, ProviderUnavailable
 from iarnet.models.provider import ProviderRegistration
 
-router = APIRouter(prefix="/api/resources", tags=["compat"])
+router = Router(prefix="/api/resources", tags=["compat"])
 
 _DOCKER_CREDENTIALS = {"ssh": "ssh_key", "tcp": "client_key"}
 

@@ -2,14 +2,15 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
+from api.router import Router
 from api.views.app_status import ApplicationStatus, load_app_statuses
 
-router = APIRouter(tags=["compat"])
+router = Router(tags=["compat"])
 
 
 @router.get(

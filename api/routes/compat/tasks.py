@@ -2,18 +2,19 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Query
+from fastapi import Body, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
+from api.router import Router
 from api.routes.tasks import TasksDep, authorize_output, authorize_removal, authorize_specs
 from api.schemas.compat_task import CompatTask, CompatTaskBody, CompatTaskLog, to_compat_task
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, QuotaExceeded
 from iarnet.models.task import MAX_LOG_PAGE_LINES, TaskId, TaskSubmission
 
-router = APIRouter(prefix="/api/tasks", tags=["compat"])
+router = Router(prefix="/api/tasks", tags=["compat"])
 
 _MAX_TASKS = 1000
 _STOP_MARGIN_S = 30.0
