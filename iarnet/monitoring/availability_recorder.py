@@ -5,6 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
 from functools import partial
+from typing import NamedTuple
 
 from iarnet.errors import IarnetError
 from iarnet.models.app import App, Revision
@@ -12,7 +13,7 @@ from iarnet.models.availability import ObservedState, RequestCounts
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Endpoint
 from iarnet.monitoring.availability import assess_availability
-from iarnet.runtime.controllers import Controller
+from iarnet.runtime.controllers import Controller, NoticeCache
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 
@@ -26,6 +27,13 @@ _MAX_INCREASE = 10**10
 
 _Counters = dict[tuple[str, str], RequestCounts]
 """A gateway's counters by application and component."""
+
+
+class _StoredApp(NamedTuple):
+    app: App
+    revision: Revision | None
+    instances: list[Instance]
+    endpoints: list[Endpoint]
 
 
 class AvailabilityRecorder:
@@ -45,13 +53,16 @@ class AvailabilityRecorder:
         self._sampled_at: datetime | None = None
         self._revisions: dict[tuple[str, datetime, int], Revision] = {}
         self._counters: dict[str, _Counters] = {}
+        self._apps = NoticeCache(self._load_apps, {"app"})
 
     @property
     def controllers(self) -> tuple[Controller, ...]:
         """The controllers that take the samples."""
         create = partial(Controller, starts_at_once=True, keeps_real_time=True)
         return (
-            create("availability", self.record_states, interval_s=_STATE_INTERVAL_S),
+            create(
+                "availability", self.record_states, interval_s=_STATE_INTERVAL_S, on_notices=self._apps.on_notices
+            ),
             create("request-counts", self.record_requests, interval_s=_REQUEST_INTERVAL_S),
         )
 
@@ -60,10 +71,10 @@ class AvailabilityRecorder:
         begin, now = self._sampled_at, self._clock()
         self._sampled_at = now
         if begin and timedelta(0) < now - begin <= _MAX_SAMPLE_GAP:
-            apps = await self._store.apps.list()
+            apps = await self._apps.get()
             states = await self._assess_apps(apps, now)
             # Time before an application existed would offset its unobserved time.
-            for app in apps:
+            for app, *_ in apps:
                 if app.name in states and begin < app.created_at < now:
                     await self._store.availability.record_states(
                         {app.name: states.pop(app.name)}, app.created_at, now
@@ -93,28 +104,27 @@ class AvailabilityRecorder:
         new = {app.name for app in await self._store.apps.list() if app.created_at > self._started_at}
         return {key: counts for key, counts in first.items() if key[0] not in new}
 
-    async def _assess_apps(self, apps: list[App], now: datetime) -> dict[str, ObservedState]:
+    async def _assess_apps(self, apps: list[_StoredApp], now: datetime) -> dict[str, ObservedState]:
         if not apps:
             return {}
+        observed = {
+            state.info.id
+            for state in await self._store.providers.list_states()
+            if state.health.reachable and now - state.seen_at <= _MAX_PROVIDER_STATE_AGE
+        }
+        return {each.app.name: state for each in apps if (state := assess_availability(*each, observed))}
+
+    async def _load_apps(self) -> list[_StoredApp]:
+        if not (apps := await self._store.apps.list()):
+            return []
         instances: dict[str, list[Instance]] = defaultdict(list)
         for instance in await self._store.instances.list():
             instances[instance.app].append(instance)
         endpoints: dict[str, list[Endpoint]] = defaultdict(list)
         for endpoint in await self._store.traffic.list_endpoints():
             endpoints[endpoint.app].append(endpoint)
-        observed = {
-            state.info.id
-            for state in await self._store.providers.list_states()
-            if state.health.reachable and now - state.seen_at <= _MAX_PROVIDER_STATE_AGE
-        }
         revisions = await self._load_revisions(apps)
-        states = {
-            app.name: assess_availability(
-                app, revisions.get(app.name), instances[app.name], endpoints[app.name], observed
-            )
-            for app in apps
-        }
-        return {name: state for name, state in states.items() if state}
+        return [_StoredApp(app, revisions.get(app.name), instances[app.name], endpoints[app.name]) for app in apps]
 
     async def _load_revisions(self, apps: list[App]) -> dict[str, Revision]:
         """Return the running revisions by application. They are immutable, so each is read once."""

@@ -14,7 +14,7 @@ from iarnet.errors import IarnetError, ProviderUnavailable, StoreUnavailable
 from iarnet.models.app_log import LogSource, RetainedLine
 from iarnet.models.instance import Instance, LogQuery
 from iarnet.providers.base import Provider, Providers
-from iarnet.runtime.controllers import Controller, KeyedPass
+from iarnet.runtime.controllers import Controller, KeyedPass, NoticeCache
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
@@ -48,28 +48,24 @@ class AppLogCollector:
         self._secrets = secrets
         self._max_bytes = max_bytes
         self._followed = 0
+        self._instances = NoticeCache(store.instances.list, {"app"})
+        self._copied_until: dict[str, dict[str, datetime | None]] = {}
 
     def create_controller(self, providers: Providers, interval_s: float) -> Controller:
         """Return the controller that copies new lines. A slow provider does not delay the others."""
 
         async def list_passes() -> dict[str, KeyedPass]:
-            hosts = (each for each in providers.all() if each.info.runs_containers)
-            return {each.info.id: partial(self._run_pass, each, interval_s) for each in hosts}
+            hosts = {each.info.id: each for each in providers.all() if each.info.runs_containers}
+            self._copied_until = {id: self._copied_until.get(id, {}) for id in hosts}
+            return {id: partial(self._run_pass, each, interval_s) for id, each in hosts.items()}
 
-        return Controller("log-retention", list_passes, interval_s=interval_s)
+        return Controller("log-retention", list_passes, interval_s=interval_s, on_notices=self._instances.on_notices)
 
     async def copy_new_lines(self, provider: Provider, instance: Instance) -> None:
         """Store the lines that an instance has written since its last stored one. Raises the provider's errors."""
-        source = _to_source(instance)
-        since = await self._store.app_logs.get_last_time(source)
-        # To find the lines after a time, an engine decodes the whole tail. Most instances have written nothing.
-        if since:
-            last = [line async for line in provider.logs(instance.name, LogQuery(tail=1))]
-            if not any(line.time and line.time > since for line in last):
-                return
-        buffer = _LineBuffer(since, self._max_bytes)
-        await self._read(provider, instance, buffer, follow=False)
-        await self._store.app_logs.append(source, buffer.list_lines(), self._max_bytes)
+        since = await self._store.app_logs.get_last_time(_to_source(instance))
+        if not since or ((last := await _read_last_time(provider, instance)) and last > since):
+            await self._copy_lines(provider, instance, since)
 
     @asynccontextmanager
     async def retain_during_removal(self, provider: Provider, instance: Instance) -> AsyncIterator[None]:
@@ -98,14 +94,35 @@ class AppLogCollector:
 
     async def _run_pass(self, provider: Provider, interval_s: float) -> float:
         began = time.monotonic()
-        for instance in await self._store.instances.list(provider_id=provider.info.id):
+        instances = [each for each in await self._instances.get() if each.provider_id == provider.info.id]
+        copied_until = self._copied_until.get(provider.info.id, {})
+        for name in copied_until.keys() - {each.name for each in instances}:
+            del copied_until[name]
+        for instance in instances:
             if instance.id and instance.state in ("running", "exited"):
-                error = await _attempt(self.copy_new_lines(provider, instance), instance, _COPY_TIMEOUT_S)
+                error = await _attempt(self._catch_up(provider, instance, copied_until), instance, _COPY_TIMEOUT_S)
                 if isinstance(error, StoreUnavailable):
                     raise error
                 if isinstance(error, ProviderUnavailable):
                     return interval_s
         return max(interval_s, min(_PAUSE_PER_BUSY_S * (time.monotonic() - began), _MAX_EXTRA_PAUSE_S))
+
+    async def _catch_up(
+        self, provider: Provider, instance: Instance, copied_until: dict[str, datetime | None]
+    ) -> None:
+        """Copy new lines. `copied_until` has each instance's last time, so a silent one needs no store."""
+        last = await _read_last_time(provider, instance)
+        if instance.name in copied_until and copied_until[instance.name] == last:
+            return
+        since = await self._store.app_logs.get_last_time(_to_source(instance))
+        if not since or (last and last > since):
+            await self._copy_lines(provider, instance, since)
+        copied_until[instance.name] = last
+
+    async def _copy_lines(self, provider: Provider, instance: Instance, since: datetime | None) -> None:
+        buffer = _LineBuffer(since, self._max_bytes)
+        await self._read(provider, instance, buffer, follow=False)
+        await self._store.app_logs.append(_to_source(instance), buffer.list_lines(), self._max_bytes)
 
     async def _read(self, provider: Provider, instance: Instance, buffer: "_LineBuffer", *, follow: bool) -> None:
         redact = await self._secrets.load_app_redactor(instance.app, instance.name)
@@ -138,6 +155,12 @@ class _LineBuffer:
         if lines and is_cut and (self.since is None or lines[0].time > self.since):
             return [RetainedLine(lines[0].time - timedelta(microseconds=1), "stderr", GAP_NOTICE), *lines]
         return lines
+
+
+async def _read_last_time(provider: Provider, instance: Instance) -> datetime | None:
+    """Return the time of the newest line. To find the lines after a time, an engine would decode the whole tail."""
+    lines = provider.logs(instance.name, LogQuery(tail=1))
+    return max([line.time async for line in lines if line.time], default=None)
 
 
 def _to_source(instance: Instance) -> LogSource:

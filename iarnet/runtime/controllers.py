@@ -8,7 +8,7 @@ import random
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import KW_ONLY, dataclass, field
-from typing import Any, Protocol
+from typing import Any, Generic, Protocol, TypeVar
 
 import structlog
 
@@ -28,6 +28,8 @@ _FIRST_RETRY_S, _MAX_RETRY_S = 1.0, 10.0
 
 KeyedPass = Callable[[], Awaitable[float | None]]
 """A pass for one provider, application or receiver. It returns the seconds until its next one, or None if done."""
+
+T = TypeVar("T")
 
 log = structlog.get_logger()
 
@@ -79,6 +81,35 @@ class Coordinator(Protocol):
         """Yield the kinds and names of what has changed, or None if anything may have."""
 
 
+class NoticeCache(Generic[T]):
+    """What a periodic pass reads from the store, kept until a notice of one of `kinds` arrives, or for `IDLE_S`.
+
+    The value lags behind the store as notices do. Nothing is kept unless a runner calls `on_notices`.
+    """
+
+    def __init__(self, load: Callable[[], Awaitable[T]], kinds: Collection[str]) -> None:
+        self._load = load
+        self._kinds = kinds
+        self._version = 0
+        self._kept: tuple[int, float, T] | None = None
+
+    def on_notices(self, batch: Collection[tuple[str, str]] | None) -> None:
+        """Discard the value if the batch may concern it. Pass this method to the controller."""
+        if batch is None or any(kind in self._kinds for kind, _ in batch):
+            self._version += 1
+
+    async def get(self, *, reload: bool = False) -> T:
+        """Return the value, and load it if it is outdated."""
+        if self._kept and not reload:
+            version, loaded_at, value = self._kept
+            if version == self._version and loop_time() - loaded_at < IDLE_S:
+                return value
+        # The version is read first, so that a notice during the load discards its result.
+        kept = self._version, loop_time(), await self._load()
+        self._kept = kept if self._version else None
+        return kept[2]
+
+
 class ControllerRunner:
     """Runs the controllers of a process. Without a store, no notice wakes them."""
 
@@ -96,6 +127,9 @@ class ControllerRunner:
             self._watch = asyncio.create_task(self._watch_changes(self._store))
             tasks.append(self._watch)
         self._loops += loops
+        for each in controllers:
+            if self._store and each.on_notices:
+                each.on_notices(None)  # it has missed the earlier notices
         try:
             yield
         finally:

@@ -4,7 +4,7 @@ from collections.abc import Collection
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Row, bindparam, select, update
+from sqlalchemy import Connection, Row, bindparam, case, select, update
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
@@ -20,7 +20,13 @@ from iarnet.store.tables import apps, instances
 from iarnet.store.volumes import record_volumes
 
 _ALL = select(instances).order_by(instances.c.name, instances.c.provider_id)
-_BY_NAMES = _ALL.where(instances.c.name.in_(bindparam("names")))
+# A spec is large, and only an instance without a reported state needs it.
+_STATES = _ALL.with_only_columns(
+    instances.c.provider_id,
+    instances.c.instance,
+    case((instances.c.instance.is_(None), instances.c.spec)).label("spec"),
+)
+_BY_NAMES = _STATES.where(instances.c.name.in_(bindparam("names")))
 _NEWEST_SPEC = select(instances.c.spec).order_by(instances.c.epoch.desc(), instances.c.intended_at.desc()).limit(1)
 
 # Locks the app's row, so that no newer change can start between the epoch check and the write.
@@ -126,7 +132,7 @@ class SqlInstanceRepository:
         self, app: str | None = None, provider_id: str | None = None, names: Collection[str] | None = None
     ) -> list[Instance]:
         """Read the instances. Those without a reported state are derived from their specs as `pending`."""
-        query = _ALL if names is None else _BY_NAMES
+        query = _STATES if names is None else _BY_NAMES
 
         def work(connection: Connection) -> list[Instance]:
             rows = select_rows(connection, query, {"names": names}, app=app, provider_id=provider_id)

@@ -22,7 +22,13 @@ class AlertEvaluator:
 
     def create_controller(self, interval_s: float) -> Controller:
         """Return the controller that evaluates the rules. Each process knows only its own host and controllers."""
-        return Controller("alert-evaluation", self._run_pass, interval_s=interval_s, starts_at_once=True)
+        return Controller(
+            "alert-evaluation",
+            self._run_pass,
+            interval_s=interval_s,
+            on_notices=self._observer.on_notices,
+            starts_at_once=True,
+        )
 
     async def evaluate(self) -> None:
         """Evaluate all rules once, and store the alerts, their notifications and the last event ID together."""
@@ -35,7 +41,7 @@ class AlertEvaluator:
         events = [each.model_copy(update={"message": redactors[each.app](each.message)}) for each in events]
         observation = await self._observer.observe(rules, events, receivers)
         records = evaluate_rules(rules, state.records, observation)
-        silences = await store.alerts.list_silences()
+        silences = await store.alerts.list_silences() if records else []
         records, notifications = plan_notifications(records, receivers, silences, observation.time)
         if not events and set(records) == set(state.records):
             return

@@ -1,6 +1,6 @@
 """The built-in alert rules, and the choice of the rules that apply to a target."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from iarnet.models.alert import AlertTarget
 from iarnet.models.alert_rule import (
@@ -118,8 +118,13 @@ class RuleSet:
 
     def __init__(self, stored: Iterable[AlertRule] = ()) -> None:
         self._by_project: dict[str | None, dict[str, AlertRule]] = {}
+        self._apps: set[str | None] = set()
+        self._components: set[str | None] = set()
+        self._selections: dict[tuple[str | None, ...], Sequence[AlertRule]] = {}
         for rule in stored:
             self._by_project.setdefault(rule.project, {})[rule.name] = rule
+            self._apps.add(rule.app)
+            self._components.add(rule.component)
 
     def list_rules(self) -> list[AlertRule]:
         """Return the rules by name and project, without the built-in ones that a rule of the node fully replaces."""
@@ -134,18 +139,23 @@ class RuleSet:
             (rule for layer in reversed(self._list_layers(project)) for rule in layer if rule.name == name), None
         )
 
-    def select(self, target: AlertTarget, source: str) -> list[AlertRule]:
+    def select(self, target: AlertTarget, source: str) -> Sequence[AlertRule]:
         """Return the enabled rules on a metric, or on `events`, that apply to a target.
 
         A rule hides the wider one of the same name only for the applications and components that it names.
         """
-        named = {
-            rule.name: rule
-            for layer in self._list_layers(target.project)
-            for rule in layer
-            if rule.app in (None, target.app) and rule.component in (None, target.component)
-        }
-        return [rule for rule in named.values() if rule.enabled and rule.source == source]
+        # Most targets are named by no rule, and share the selection of their project.
+        app = target.app if target.app in self._apps else None
+        component = target.component if target.component in self._components else None
+        if (key := (target.project, app, component, source)) not in self._selections:
+            named = {
+                rule.name: rule
+                for layer in self._list_layers(target.project)
+                for rule in layer
+                if rule.app in (None, app) and rule.component in (None, component)
+            }
+            self._selections[key] = [rule for rule in named.values() if rule.enabled and rule.source == source]
+        return self._selections[key]
 
     def _list_layers(self, project: str | None) -> list[Iterable[AlertRule]]:
         """Return the built-in rules, those of the node, and those of a project."""

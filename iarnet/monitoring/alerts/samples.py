@@ -3,10 +3,12 @@
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
+from typing import NamedTuple
 
 from iarnet.models.alert import AlertTarget, ReceiverRecord
 from iarnet.models.alert_rule import USAGE_METRICS, AnomalyCondition
 from iarnet.models.app import App, AppEvent
+from iarnet.models.domains import Domain
 from iarnet.models.host import HostInfo, HostUsage
 from iarnet.models.instance import InstanceRecord
 from iarnet.models.managed_resource import ManagedResource
@@ -19,7 +21,7 @@ from iarnet.monitoring.alerts.anomalies import DAY_S, HOUR_S, RECENT_STEP_S, Bas
 from iarnet.monitoring.alerts.evaluation import Observation, Sample
 from iarnet.monitoring.alerts.rules import RuleSet
 from iarnet.planning.drift import CHANGING_STATUSES
-from iarnet.runtime.controllers import ControllerStatus
+from iarnet.runtime.controllers import ControllerStatus, NoticeCache
 from iarnet.store.base import Clock, Store
 
 MeasureHost = Callable[[], Awaitable[tuple[HostInfo, HostUsage]]]
@@ -37,8 +39,29 @@ _Baselines = dict[tuple[str, str], tuple[Baseline, ...]]
 """An application's baselines by component and metric."""
 
 
+class _Workloads(NamedTuple):
+    """The stored state of the applications and managed resources.
+
+    Attributes:
+        busy: The applications whose instances may be stopped on purpose.
+        suspended: The instance and provider of each suspended endpoint.
+    """
+
+    apps: dict[str, App]
+    busy: set[str]
+    restoring: set[str]
+    records: list[InstanceRecord]
+    suspended: set[tuple[str, str]]
+    resources: Sequence[ManagedResource]
+    domains: dict[str, Domain]
+
+
 class Observer:
-    """Collects what one evaluation needs. It caches the baselines of anomaly rules."""
+    """Collects what one evaluation needs. It caches the baselines of anomaly rules.
+
+    Attributes:
+        on_notices: Lets it keep the state of the applications between their changes.
+    """
 
     def __init__(
         self,
@@ -55,28 +78,22 @@ class Observer:
         self._measure_host = measure_host
         self._list_controllers = list_controllers
         self._baselines: dict[str, tuple[datetime, _Baselines]] = {}
+        self._workloads = NoticeCache(self._read_workloads, {"app", "backup", "resource"})
+        self.on_notices = self._workloads.on_notices
 
     async def observe(
         self, rules: RuleSet, events: Sequence[AppEvent], receivers: Sequence[ReceiverRecord]
     ) -> Observation:
         """Return the current samples together with `events`, which must have been read before."""
-        store, now = self._store, self._clock()
-        # A change that begins or ends while the instances are read must not look like an outage.
-        before, was_busy = await self._read_apps()
-        records = await store.instances.list_records()
-        endpoints = await store.traffic.list_endpoints()
-        apps, busy = await self._read_apps()
-        busy |= was_busy | {name for name, app in apps.items() if before.get(name) != app}
-        records = [each for each in records if each.instance.app in apps and each.should_run]
-        suspended = {(each.instance, each.provider_id) for each in endpoints if each.state == "suspended"}
-        providers = await store.providers.list_states()
-        restores = await store.backups.list_restores(is_open=True) if busy else []
-        restoring = {each.app for each in restores if each.status == "running" and not each.verify_only}
+        now = self._clock()
+        # The notice of an event may not have arrived yet.
+        apps, busy, restoring, records, suspended, resources, domains = await self._workloads.get(reload=bool(events))
+        providers = await self._store.providers.list_states()
         samples = [
             *_sample_replicas(apps, records, events, busy=busy, suspended=suspended, providers=providers),
             *await self._add_baselines(rules, await self._sample_usage(apps, records, now), now),
-            *_sample_members(apps, await store.resources.list_resources(), restoring, now),
-            *await self._sample_certificates(apps, now),
+            *_sample_members(apps, resources, restoring, now),
+            *await self._sample_certificates(apps, domains, now),
             *map(_sample_receiver, receivers),
             *(_sample_provider(each) for each in providers if not each.is_advertised),
             *await self._sample_peers(),
@@ -86,6 +103,22 @@ class Observer:
         ]
         projects = {name: app.project for name, app in apps.items()}
         return Observation(time=now, projects=projects, samples=samples, events=events)
+
+    async def _read_workloads(self) -> _Workloads:
+        store = self._store
+        # A change that begins or ends while the instances are read must not look like an outage.
+        before, was_busy = await self._read_apps()
+        records = await store.instances.list_records()
+        endpoints = await store.traffic.list_endpoints()
+        apps, busy = await self._read_apps()
+        busy |= was_busy | {name for name, app in apps.items() if before.get(name) != app}
+        records = [each for each in records if each.instance.app in apps and each.should_run]
+        suspended = {(each.instance, each.provider_id) for each in endpoints if each.state == "suspended"}
+        restores = await store.backups.list_restores(is_open=True) if busy else []
+        restoring = {each.app for each in restores if each.status == "running" and not each.verify_only}
+        resources = await store.resources.list_resources()
+        domains = {each.host: each for each in await store.domains.list() if each.app in apps}
+        return _Workloads(apps, busy, restoring, records, suspended, resources, domains)
 
     async def _read_apps(self) -> tuple[dict[str, App], set[str]]:
         """Return the applications, and the names of those whose instances may be stopped on purpose."""
@@ -145,8 +178,9 @@ class Observer:
         hourly = build_series(await usage.list_app_history(app, HOUR_S, now_s - 8 * DAY_S))
         return {key: compute_baselines(key[1], series, hourly.get(key, {}), now_s) for key, series in recent.items()}
 
-    async def _sample_certificates(self, apps: Mapping[str, App], now: datetime) -> list[Sample]:
-        domains = {each.host: each for each in await self._store.domains.list() if each.app in apps}
+    async def _sample_certificates(
+        self, apps: Mapping[str, App], domains: Mapping[str, Domain], now: datetime
+    ) -> list[Sample]:
         samples = []
         for certificate in await self._store.domains.list_certificates() if domains else ():
             if not (domain := domains.get(certificate.host)) or domain.certificate == "none":

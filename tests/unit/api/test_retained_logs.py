@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing
 from datetime import UTC, datetime
 from typing import Any, cast
@@ -281,3 +281,13 @@ async def test_invalid_selection_is_rejected(logs: Shop, query: dict[str, Any], 
     problem = (await logs.client.get(LOGS, params=query)).json()
     assert problem["code"] == "InvalidInput"
     assert problem["where"].endswith(where)
+
+
+async def test_periodic_pass_copies_the_lines_after_a_silence(logs: Shop) -> None:
+    passes = await logs.collector.create_controller(logs.context.providers, 10).reconcile()
+    assert isinstance(passes, Mapping)
+    for texts in ((), ("first",), (), ("second", "third")):
+        logs.write(*texts)
+        await passes["memory"]()
+    await logs.replace(NEXT)
+    assert await logs.read() == ["first", "second", "third"]
