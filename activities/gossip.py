@@ -18,7 +18,8 @@ from iarnet.models.peer_feed import (
 )
 from iarnet.store.interfaces.peers import PeerRepository
 
-_HEARTBEAT_INTERVAL_S = 1.0
+# The workflow cancels the activity only after a batch, so heartbeats can be rarer while the feed is quiet.
+_HEARTBEAT_INTERVAL_S, _QUIET_HEARTBEAT_INTERVAL_S = 1.0, 3.0
 # Changes that arrive during this pause share a signal, which bounds the history's growth while a network churns.
 _BATCH_INTERVAL_S = 0.1
 # Room for the batch's other fields.
@@ -49,9 +50,11 @@ class GossipActivities:
         attachment = self._attachments[request.node] = object()
         # If the database was replaced or restored, the cursor may fit its feed by coincidence and skip changes.
         await self._peers.sync_providers(request.node)
+        wait_s = _HEARTBEAT_INTERVAL_S
         while True:
             activity.heartbeat(cursor)
-            found = await self._peers.read_changes(request.node, cursor, wait_s=_HEARTBEAT_INTERVAL_S)
+            found = await self._peers.read_changes(request.node, cursor, wait_s=wait_s)
+            wait_s = _QUIET_HEARTBEAT_INTERVAL_S
             if self._attachments[request.node] is not attachment:
                 raise ApplicationError(
                     "A newer attempt follows the feed.", type="Superseded", category=ApplicationErrorCategory.BENIGN
@@ -63,7 +66,7 @@ class GossipActivities:
                     if error.status != RPCStatusCode.NOT_FOUND:
                         raise
                     return
-                cursor = batch.cursor
+                cursor, wait_s = batch.cursor, _HEARTBEAT_INTERVAL_S
                 await asyncio.sleep(_BATCH_INTERVAL_S)
 
     @activity.defn

@@ -19,6 +19,11 @@ history.cacheTTL:
   - value: 5m
 history.cacheBackgroundEvict:
   - value: {Enabled: true}
+# Partitions spread a task queue over matching hosts. On a single host, each only adds pollers, timers and memory.
+matching.numTaskqueueReadPartitions:
+  - value: 1
+matching.numTaskqueueWritePartitions:
+  - value: 1
 system.enableActivityEagerExecution:
   - value: true
 system.enableEagerWorkflowStart:

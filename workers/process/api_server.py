@@ -48,6 +48,18 @@ _OTHER_LOOPBACK = {"0.0.0.0": "::1", "127.0.0.1": "::1", "localhost": "::1", "::
 class _Server(uvicorn.Server):
     """Uvicorn without its signal handlers, which would exit the process before the workers have drained."""
 
+    def __init__(self, config: uvicorn.Config) -> None:
+        super().__init__(config)
+        self.stop_requested = asyncio.Event()
+
+    async def main_loop(self) -> None:
+        """Update the `Date` header each second. Uvicorn would wake ten times as often, to poll for its exit."""
+        while not self.stop_requested.is_set():
+            await self.on_tick(0)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(1):
+                    await self.stop_requested.wait()
+
     @contextlib.contextmanager
     def capture_signals(self) -> Iterator[None]:
         yield
@@ -248,7 +260,7 @@ async def _run_server(
     try:
         yield
     finally:
-        server.should_exit = True
+        server.stop_requested.set()
         await task
 
 

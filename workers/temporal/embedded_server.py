@@ -50,6 +50,9 @@ DYNAMIC_CONFIG = (
     # By default, the state of a finished run stays in memory until thousands of others have displaced it.
     'history.cacheTTL="5m"',
     'history.cacheBackgroundEvict={"Enabled": true}',
+    # Partitions spread a task queue over hosts. On one, each only adds its own pollers, timers and memory.
+    "matching.numTaskqueueReadPartitions=1",
+    "matching.numTaskqueueWritePartitions=1",
     "system.enableActivityEagerExecution=true",
     "system.enableEagerWorkflowStart=true",
     "frontend.enableUpdateWorkflowExecution=true",
@@ -59,7 +62,7 @@ _STOP_TIMEOUT_S = 10.0
 _PORT_RACE_RETRIES = 2
 _MAX_SOCKET_PATH_BYTES = 103  # on macOS; Linux allows 107
 _MAX_SCAN_BYTES = 128 << 20  # a larger database would delay the start; `iarnet doctor` scans any
-_POLL_INTERVAL_S = 1.0
+_POLL_INTERVAL_S = 5.0
 _RESTART_DELAY_S = 2.0
 
 log = structlog.get_logger()

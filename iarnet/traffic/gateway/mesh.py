@@ -30,6 +30,7 @@ _POD_REFRESH_TIMEOUT_S = 30.0
 _HEALTH_TIMEOUT_S = 15.0
 _VACATED_HEALTH_TIMEOUT_S = 3.0
 _POLL_INTERVAL_S = 0.5
+_SINGLE_GATEWAY_INTERVAL_S = 2.0
 _DESCRIPTION_INTERVAL_S = 5.0
 
 log = structlog.get_logger()
@@ -138,10 +139,10 @@ class GatewayMesh:
             expected_errors=(IarnetError,),
         )
 
-    async def _list_passes(self) -> dict[str, KeyedPass]:
+    async def _list_passes(self) -> dict[str, KeyedPass] | float:
         gateways = self._list_gateways()
         if gateways.keys() <= {self._local_id} and self._affected == set() and not self._outdated:
-            return {}
+            return _SINGLE_GATEWAY_INTERVAL_S
         await self._observe(gateways.keys())
         self._outdated &= gateways.keys()
         due = {id for id in self._affected or () if self._describe_at.get(id, 0) <= loop_time()}

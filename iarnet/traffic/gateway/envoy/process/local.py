@@ -29,7 +29,7 @@ from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths
 
 _READY_TIMEOUT_S = 20.0
 _STOP_TIMEOUT_S = 5.0
-_POLL_INTERVAL_S = 1.0
+_POLL_INTERVAL_S = 5.0
 _RETRY_INTERVAL_S = 2.0
 _MAX_FILE_BYTES = 64 << 20
 log = structlog.get_logger()
