@@ -4,15 +4,17 @@ import asyncio
 import json
 import statistics
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 import psutil
 
-from tests.support.node.busybox import SERVE, application, component
-from tests.support.node.harness import NodeProcess
+from tests.support.node.busybox import SERVE, application, component, server, worker
+from tests.support.node.harness import InstalledNode, NodeProcess, run_node
+from tools.bench.docker_engine import engine_url
 from tools.bench.gateway_fixture import cpu_s
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options
@@ -23,8 +25,22 @@ BASELINE_APPS, MEDIUM_APPS, LARGE_APPS = 10, 100, 1000
 REPETITIONS = 20
 MIB = 2**20
 _CONCURRENCY = 8
-_IDLE_S = 30.0
+# The slowest periodic work of a node repeats each minute.
+_SETTLE_S, _IDLE_S = 10.0, 60.0
 _MEASURED_APP = "measured"
+
+
+class _Usage(NamedTuple):
+    """The use of a process. RSS counts a shared page in full, and PSS divides it among the processes that map it."""
+
+    name: str
+    cpu_percent: float
+    rss_mib: float
+    pss_mib: float
+
+    @property
+    def summary(self) -> str:
+        return f"{self.cpu_percent:.1f} % of a core, {self.rss_mib:.0f} MiB RSS, {self.pss_mib:.0f} MiB PSS"
 
 
 @dataclass
@@ -65,11 +81,11 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
         options.scaled(MEDIUM_APPS),
         options.scaled(LARGE_APPS),
     )
-    web, worker = (
+    components = (
         component(name, SERVE, health="{type: tcp}", kind="web", ports="[8080]", publish="false")
         for name in ("web", "worker")
     )
-    url = application(directory / "repository", web, worker).url
+    url = application(directory / "repository", *components).url
     (directory / "small").mkdir()
     (directory / "large").mkdir()
     with memory_environment(directory / "small") as small, memory_environment(directory / "large") as large:
@@ -84,6 +100,7 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
         started = large.node.up()
     return [
         *idle,
+        *_measure_whole_node(directory / "docker"),
         *scaling,
         BenchmarkResult(
             f"node with {app_count:,} apps killed and restarted: time until its API responds",
@@ -161,16 +178,46 @@ def _history(node: NodeProcess) -> tuple[int, int]:
 def _measure_idle(node: NodeProcess, apps: int) -> list[BenchmarkResult]:
     """Measure the node process alone, excluding its Temporal server."""
     assert node.process
-    process = psutil.Process(node.process.pid)
-    before, started_at = cpu_s(process), time.monotonic()
-    time.sleep(_IDLE_S)
-    cpu_percent = 100 * (cpu_s(process) - before) / (time.monotonic() - started_at)
-    mib = process.memory_info().rss / MIB
+    [usage] = _sample_idle([psutil.Process(node.process.pid)])
     return [
         BenchmarkResult(
             f"idle node with {apps} apps, excluding Temporal",
-            f"{cpu_percent:.1f} % of a core, {mib:.0f} MiB",
-            "≤ 2 %, ≤ 400 MB",
-            met=cpu_percent <= 2 and mib * MIB <= 400e6,
+            f"{usage.cpu_percent:.1f} % of a core, {usage.rss_mib:.0f} MiB",
+            "≤ 1 %, ≤ 220 MiB",
+            met=usage.cpu_percent <= 1 and usage.rss_mib <= 220,
         )
+    ]
+
+
+def _measure_whole_node(directory: Path) -> list[BenchmarkResult]:
+    """Measure `iarnet up` with one app on Docker: the supervisor, the node, Temporal, its relay, and Envoy."""
+    url = application(directory / "repository", server(health="{type: tcp}"), worker("first"), worker("second")).url
+    with run_node(directory / "node", engine_url(), kind=InstalledNode) as node:
+        assert node.process
+        _deploy_apps(node, url, [_MEASURED_APP])
+        supervisor = psutil.Process(node.process.pid)
+        parts = _sample_idle([supervisor, *supervisor.children(recursive=True)])
+    total = _Usage("", *(sum(values) for values in zip(*(part[1:] for part in parts), strict=True)))
+    return [
+        BenchmarkResult(
+            "idle node with one app on Docker, all its processes",
+            total.summary,
+            "≤ 3 %, ≤ 450 MiB RSS",
+            met=total.cpu_percent <= 3 and total.rss_mib <= 450,
+        ),
+        *(BenchmarkResult(f"… {part.name}", part.summary, "") for part in parts),
+    ]
+
+
+def _sample_idle(processes: Sequence[psutil.Process]) -> list[_Usage]:
+    time.sleep(_SETTLE_S)
+    before, started_at = [cpu_s(each) for each in processes], time.monotonic()
+    time.sleep(_IDLE_S)
+    percents = [
+        100 * (cpu_s(each) - used_s) / (time.monotonic() - started_at)
+        for each, used_s in zip(processes, before, strict=True)
+    ]
+    return [
+        _Usage(each.name(), percent, (memory := each.memory_full_info()).rss / MIB, memory.pss / MIB)
+        for each, percent in zip(processes, percents, strict=True)
     ]

@@ -70,7 +70,7 @@ class CountingNode(NodeProcess):
     """A node that records its calls."""
 
     def launch(self) -> Process:
-        self.run = _run_and_record
+        self.run = run_and_record
         return super().launch()
 
 
@@ -104,7 +104,8 @@ def list_history_events(node: NodeProcess, workflow_id: str) -> list[dict[str, A
     return list(json.loads(shown.out)["events"])
 
 
-def _run_and_record() -> None:
+def run_and_record() -> None:
+    """Run `iarnet up` in this process, and record its calls."""
     file = os.open(_FILE, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     get_origin = _track_origins()
 
