@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import typer
@@ -132,18 +133,6 @@ class LazyCommands(MutableMapping[str, Any]):
         return len(self._built)
 
 
-def _add_commands(parent: typer.Typer, commands: Mapping[str, Command]) -> None:
-    """Register commands, and the subcommands of groups, in the given order."""
-    for name, command in commands.items():
-        if isinstance(command, Group):
-            parent.add_typer(_build_group(command), name=name)
-        elif isinstance(command, OptionsFirst):
-            cls = type("OptionsFirstCommand", (LeafCommand,), {"options_end_at": command.argument_index})
-            parent.command(name, cls=cls, epilog=_EPILOG)(add_app_selection(command.function))
-        else:
-            parent.command(name, cls=LeafCommand, epilog=_EPILOG)(add_app_selection(command))
-
-
 def walk_commands(group: TyperGroup, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
     """Yield each group and command below `group` with its path, such as `("env", "set")`."""
     for name, command in group.commands.items():
@@ -153,15 +142,24 @@ def walk_commands(group: TyperGroup, path: tuple[str, ...] = ()) -> Iterator[tup
 
 
 def _build_command(name: str, command: Command) -> Any:
-    parent = typer.Typer(rich_markup_mode=None)
-    _add_commands(parent, {name: command})
+    if isinstance(command, Group):
+        return _build_group(name, command)
+    cls, parent = LeafCommand, typer.Typer(rich_markup_mode=None)
+    if isinstance(command, OptionsFirst):
+        cls = type("OptionsFirstCommand", (LeafCommand,), {"options_end_at": command.argument_index})
+        command = command.function
+    parent.command(name, cls=cls, epilog=_EPILOG)(add_app_selection(command))
     return get_group(parent).commands[name]
 
 
-def _build_group(group: Group) -> typer.Typer:
+def _build_group(name: str, group: Group) -> Any:
     summary = f"{group.summary}\n\nThe default command is `ls`." if "ls" in group.commands else group.summary
-    built = typer.Typer(help=summary, cls=CommandGroup, no_args_is_help=True, rich_markup_mode=None)
-    _add_commands(built, group.commands)
+    built = get_group(
+        typer.Typer(name=name, help=summary, cls=CommandGroup, no_args_is_help=True, rich_markup_mode=None)
+    )
+    # The help lists commands before groups.
+    names = sorted(group.commands, key=lambda each: isinstance(group.commands[each], Group))
+    built.commands = LazyCommands({each: partial(group.commands.__getitem__, each) for each in names})
     return built
 
 

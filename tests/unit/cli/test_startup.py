@@ -40,3 +40,11 @@ def test_run_defers_the_task_models_and_the_client() -> None:
     program = "import sys, iarnet.cli.commands.run, iarnet.cli.directory_upload; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert set(done.stdout.split()) & {"iarnet.models.task", "httpx"} == set()
+
+
+@pytest.mark.parametrize(("command", "limit"), [("--help", 760), ("deploy --help", 400)])
+def test_help_imports_no_part_of_a_node(command: str, limit: int) -> None:
+    argv = [sys.executable, "-c", PROGRAM, *command.split()]
+    modules = set(subprocess.run(argv, capture_output=True, text=True, check=True).stderr.split())
+    assert modules & {"api", "cryptography", "docker", "fastapi", "sqlalchemy", "temporalio", "workers"} == set()
+    assert len(modules) <= limit
