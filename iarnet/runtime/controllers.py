@@ -82,7 +82,7 @@ class Coordinator(Protocol):
 
 
 class NoticeCache(Generic[T]):
-    """What a periodic pass reads from the store, kept until a notice of one of `kinds` arrives, or for `IDLE_S`.
+    """A value that a periodic pass reads from the store, kept until a notice of one of `kinds` or for `IDLE_S`.
 
     The value lags behind the store as notices do. Nothing is kept unless a runner calls `on_notices`.
     """
