@@ -189,6 +189,7 @@ nav:
       - Measurements:
           - benchmarks.md
           - reports/first-try.md
+          - reports/soak.md
           - "Chaos: node and Temporal": reports/chaos.md
           - "Chaos: separate servers": reports/chaos-servers.md
           - "Chaos: Docker engine": reports/chaos-dockerd.md

@@ -42,6 +42,7 @@ from tools.bench import (
     rolling_update,
     route_updates,
     service_calls,
+    soak,
     task_rate,
     task_start,
     throughput,
@@ -93,13 +94,15 @@ BENCHMARKS: dict[str, Benchmark] = {
     "authorization": authorization.run,
     "foreign_secrets": foreign_secrets.run,
     "console": console.run,
+    "soak": soak.run,
 }
+DEFAULT_BENCHMARKS = [name for name in BENCHMARKS if name != "soak"]  # which takes an hour
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
     parser.add_argument(
-        "benchmarks", nargs="*", metavar="BENCHMARK", help=f"any of {', '.join(BENCHMARKS)}; default: all"
+        "benchmarks", nargs="*", metavar="BENCHMARK", help=f"any of {', '.join(BENCHMARKS)}; default: all but soak"
     )
     parser.add_argument(
         "--scale", type=float, default=1.0, help="fraction of the full workload; 0.05 is a smoke test"
@@ -111,7 +114,7 @@ def main() -> None:
     # Some benchmarks run a node in this process, so set it up as a node would.
     gc_tuning.freeze_and_enable_gc()
     log_forwarding.forward_temporal_core_logs()
-    print(asyncio.run(run_benchmarks(args.benchmarks or list(BENCHMARKS), Options(args.scale))))
+    print(asyncio.run(run_benchmarks(args.benchmarks or DEFAULT_BENCHMARKS, Options(args.scale))))
 
 
 async def run_benchmarks(names: list[str], options: Options) -> str:

@@ -13,11 +13,11 @@ from tools.bench.docker_engine import engine_url
 
 @contextmanager
 def run_network(
-    directory: Path, size: int, images: Collection[str] = (IMAGE,)
+    directory: Path, size: int, images: Collection[str] = (IMAGE,), **extra: str
 ) -> Iterator[tuple[Cluster, list[ClusterNode]]]:
     """Yield the nodes `node1`, `node2` and so on, once the first knows the providers of the others."""
     os.environ["DOCKER_HOST"] = engine_url()  # the hosts get their images from this engine
-    settings = {"IARNET_SHARING__IMAGES": "*", "IARNET_DOCKER__PUBLISH_PORTS": "20000-20999"}
+    settings = {"IARNET_SHARING__IMAGES": "*", "IARNET_DOCKER__PUBLISH_PORTS": "20000-20999", **extra}
     with create_cluster(directory) as cluster:
         nodes = [cluster.add_node_with_engine(None, images, **settings) for _ in range(size)]
         for number, node in enumerate(nodes, 1):
