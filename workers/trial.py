@@ -92,7 +92,8 @@ async def _replay_open_runs(client: Client) -> int:
         raise UpgradeFailed(
             f"This version cannot continue {len(failures)} of {len(runs)} open workflows.",
             where=failures[0].workflow_id,
-            hint="Let them finish with the previous version, or cancel them, and upgrade again.",
+            hint="Let changes and tasks finish with the previous version, and upgrade again. A watch never finishes, "
+            "and needs a corrected build.",
             log=tuple(f"{each.workflow_id}: {each.difference[:300]}" for each in failures[:_REPORTED_RUNS]),
         )
     return len(runs)
