@@ -44,6 +44,7 @@ from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.base import Gateways
 from iarnet.traffic.gateway.noop import NoopGateway
 from workers.pools import ActivityGroups, create_workers, run_workers
+from workers.sandbox import create_workflow_runner
 
 NODE = "here"
 NAMES = ("db", "migrate", "api", "web", "mail")
@@ -105,7 +106,8 @@ class ReleaseHarness:
     @asynccontextmanager
     async def run_workers(self) -> AsyncIterator[None]:
         """Run the workers. Work in progress is interrupted when the block ends."""
-        async with run_workers(create_workers(self._client, NODE, self._activities(), self.secrets)):
+        pool = create_workers(self._client, NODE, self._activities(), self.secrets, runner=create_workflow_runner())
+        async with run_workers(pool):
             yield
 
     async def save_revision(self, app: str, revision: int) -> None:

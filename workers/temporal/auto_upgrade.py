@@ -1,4 +1,4 @@
-"""Marks watch workflows as auto-upgrade. This is a separate module because the sandbox reimports it for every run."""
+"""Marks watch workflows as auto-upgrade."""
 
 import dataclasses
 

@@ -15,7 +15,7 @@ from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 
 def create_replayer(workflows: Sequence[type] = WORKFLOWS) -> Replayer:
-    """Create a replayer with the workers' sandbox and interceptors."""
+    """Create a replayer with a sandbox and the workers' interceptors."""
     return Replayer(
         workflows=list(workflows),
         workflow_runner=create_workflow_runner(),

@@ -17,10 +17,9 @@ from temporalio.api.workflowservice.v1 import (
 from temporalio.client import Client
 from temporalio.common import VersioningBehavior, WorkerDeploymentVersion
 from temporalio.service import RPCError, RPCStatusCode
-from temporalio.worker import WorkerDeploymentConfig
+from temporalio.worker import UnsandboxedWorkflowRunner, WorkerDeploymentConfig
 
 from iarnet import __version__
-from workers.sandbox import create_workflow_runner
 from workers.temporal.auto_upgrade import AutoUpgradeWorkflowRunner
 
 WORKER_DEPLOYMENT_NAME = "iarnet"
@@ -40,14 +39,17 @@ log = structlog.get_logger()
 
 
 def workflow_worker_options(build_id: str) -> dict[str, Any]:
-    """Return the runner and versioning options of a workflow worker. An empty `build_id` disables versioning."""
+    """Return the runner and versioning options of a workflow worker. An empty `build_id` disables versioning.
+
+    The runner has no sandbox (decision 0006).
+    """
     if not build_id:
-        return {"workflow_runner": create_workflow_runner(), **unversioned_worker_options()}
+        return {"workflow_runner": UnsandboxedWorkflowRunner(), **unversioned_worker_options()}
     deployment_version = WorkerDeploymentVersion(deployment_name=WORKER_DEPLOYMENT_NAME, build_id=build_id)
     config = WorkerDeploymentConfig(
         version=deployment_version, use_worker_versioning=True, default_versioning_behavior=VersioningBehavior.PINNED
     )
-    return {"workflow_runner": create_workflow_runner(AutoUpgradeWorkflowRunner), "deployment_config": config}
+    return {"workflow_runner": AutoUpgradeWorkflowRunner(), "deployment_config": config}
 
 
 @cache
