@@ -8,6 +8,7 @@ from temporalio.client import Client
 from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
 from temporalio.service import RPCError, RPCStatusCode
 
+from activities.heartbeat import WATCH_INTERVAL_S
 from iarnet.models.peer_feed import (
     MAX_BATCH_BYTES,
     FollowPeersInput,
@@ -19,7 +20,7 @@ from iarnet.models.peer_feed import (
 from iarnet.store.interfaces.peers import PeerRepository
 
 # The workflow cancels the activity only after a batch, so heartbeats can be rarer while the feed is quiet.
-_HEARTBEAT_INTERVAL_S, _QUIET_HEARTBEAT_INTERVAL_S = 1.0, 3.0
+_HEARTBEAT_INTERVAL_S = 1.0
 # Changes that arrive during this pause share a signal, which bounds the history's growth while a network churns.
 _BATCH_INTERVAL_S = 0.1
 # Room for the batch's other fields.
@@ -54,7 +55,7 @@ class GossipActivities:
         while True:
             activity.heartbeat(cursor)
             found = await self._peers.read_changes(request.node, cursor, wait_s=wait_s)
-            wait_s = _QUIET_HEARTBEAT_INTERVAL_S
+            wait_s = WATCH_INTERVAL_S
             if self._attachments[request.node] is not attachment:
                 raise ApplicationError(
                     "A newer attempt follows the feed.", type="Superseded", category=ApplicationErrorCategory.BENIGN

@@ -10,7 +10,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.change_starter import ChangeStarter, RequireMajority
-from activities.heartbeat import auto_heartbeat
+from activities.heartbeat import WATCH_INTERVAL_S, auto_heartbeat
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE
 from activities.reconcile import start_reconciliation
@@ -66,7 +66,7 @@ class WatchActivities:
         """
         cursor = max([request.cursor, *activity.info().heartbeat_details[:1]])
         watch = self._client.get_workflow_handle(f"provider.{request.provider_id}")
-        async with auto_heartbeat():
+        async with auto_heartbeat(WATCH_INTERVAL_S):
             await self._require_known(request.provider_id)
             async for batch in self._monitors.follow(request.provider_id, cursor):
                 await watch.signal("provider_events", batch)
