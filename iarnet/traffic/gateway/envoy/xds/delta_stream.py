@@ -358,7 +358,7 @@ class DeltaXdsStream:
         }
         if type_url == CLUSTER_TYPE:
             new = {name for name, item in by_name.items() if item}
-            state.warming |= new
+            state.warming = (state.warming - by_name.keys()) | new
             _drop(state.acked[ENDPOINTS_TYPE], new)
         elif type_url == ENDPOINTS_TYPE:
             state.warming -= by_name.keys()
