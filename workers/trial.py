@@ -63,7 +63,7 @@ async def _check_node(settings: Settings, environment: NodeEnvironment) -> int:
         process = await open_process_adapters(stack, settings, "node", environment, utc_now)
         # A leader's adapters would take the node's identity from another process, which may be leading.
         context = await (_wire_leader if process.leadership.is_alone else open_follower_context)(stack, process)
-        create_app(context)
+        create_app(context).openapi()  # this builds every route
         await context.store.apps.list()
         return await _replay_open_runs(context.temporal)
 
