@@ -48,7 +48,8 @@ class NomadCluster:
         }
         # The hosts reach no registry, so an unused image must stay.
         docker = {"config": [{"endpoint": engine.url, "gc": [{"image": False}]}]}
-        self._start_agent(engine.host, {"client": client, "plugin": [{"docker": [docker]}]})
+        # A client moves the PIDs that the engine reports into control groups. Outside, these are other processes.
+        self._start_agent(engine.host, {"client": client, "plugin": [{"docker": [docker]}]}, *engine.enter_command)
 
     def run_job(self, name: str, image: str, command: list[str], *, port: int, host_port: int) -> None:
         """Submit a service with one container, once all clients are ready."""
@@ -83,13 +84,13 @@ class NomadCluster:
                 HTTP.request(method, f"http://{self.server.ip}:4646/v1/{path}", json=body).raise_for_status().json()
             )
 
-    def _start_agent(self, host: Host, role: dict[str, Any]) -> None:
+    def _start_agent(self, host: Host, role: dict[str, Any], *prefix: str) -> None:
         directory = self._directory / host.ip
         directory.mkdir(parents=True, exist_ok=True)
         settings = {"name": host.ip, "data_dir": str(directory), "bind_addr": host.ip, "disable_update_check": True}
         (directory / "agent.json").write_text(json.dumps(settings | role))
         # A client mounts a tmpfs for each task. In a namespace of its own, these mounts end with it.
-        argv = ["unshare", "--mount", str(self._program), "agent", f"-config={directory / 'agent.json'}"]
+        argv = [*prefix, "unshare", "--mount-proc", str(self._program), "agent", f"-config={directory}/agent.json"]
         with host.enter(), (directory / "agent.log").open("ab") as log:
             agent = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self._stack.enter_context(agent)

@@ -76,13 +76,19 @@ class Engine:
         """Run the Docker CLI against this engine and return its output."""
         return run_program("docker", "--host", self.url, *words)
 
+    @property
+    def enter_command(self) -> tuple[str, ...]:
+        """The prefix of a command that runs in the engine's PID namespace, where its containers' PIDs are valid."""
+        assert self._process
+        pid = self._process.pid
+        return "nsenter", f"--target={pid}", f"--pid=/proc/{pid}/ns/pid_for_children"
+
     @contextmanager
     def limit_volume_space(self, size: str) -> Iterator[None]:
         """Keep the volumes that are created in the block on a file system of this size, such as `4m`."""
-        assert self._process
-        pid, path = self._process.pid, str(self.directory / "data/volumes")
+        path = str(self.directory / "data/volumes")
         # `umount` reads /proc/self, which exists only for processes in the engine's PID namespace.
-        enter = ("nsenter", f"--target={pid}", "--mount", f"--pid=/proc/{pid}/ns/pid_for_children")
+        enter = (*self.enter_command, "--mount")
         run_program(*enter, "mount", "--no-mtab", "--types=tmpfs", f"--options=size={size}", "tmpfs", path)
         try:
             yield
