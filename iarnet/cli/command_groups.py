@@ -144,7 +144,8 @@ def walk_commands(group: TyperGroup, path: tuple[str, ...] = ()) -> Iterator[tup
 def _build_command(name: str, command: Command) -> Any:
     if isinstance(command, Group):
         return _build_group(name, command)
-    cls, parent = LeafCommand, typer.Typer(rich_markup_mode=None)
+    cls: type[LeafCommand] = LeafCommand
+    parent = typer.Typer(rich_markup_mode=None)
     if isinstance(command, OptionsFirst):
         cls = type("OptionsFirstCommand", (LeafCommand,), {"options_end_at": command.argument_index})
         command = command.function
