@@ -82,6 +82,8 @@ def claim_app_name(
         if not is_visible(row.project, take_from) or is_name_in_use(connection, app):
             raise name_taken_error(app)
         release_app_name(connection, app)
+    elif project != DEFAULT_PROJECT and is_name_in_use(connection, app):
+        raise name_taken_error(app)  # data under a name without a project belongs to the default one
     upsert_row(connection, tables.app_names, {"name": app}, {"project": project, "claimed_at": now if row else None})
 
 
