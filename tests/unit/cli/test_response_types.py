@@ -17,6 +17,7 @@ OPTIONAL_KEYS = {
     "install.py": {"public_host"},
     "node_migration.py": {"temporal.address"},
     "plan.py": {"base_domain"},
+    "upgrade_plan.py": {"database_url", "name", "node_id", "node_name", "peers"},
     "analyze.py": {"compose_files", "env", "secret_env"},
     "backup_policies.py": {"target"},
     "claims.py": {"resources"},
