@@ -32,6 +32,7 @@ from iarnet.models.model_binding import MODELS_APP, MODELS_PORT
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
+from iarnet.models.sharing import join_remote_id
 from iarnet.models.traffic import Route, RouteBackend, Service
 from iarnet.network.base import PeerMethods
 from iarnet.planning.publish_policy import PublishPolicy
@@ -315,6 +316,28 @@ async def wait_for_page(lender: Lender, host: str, page: str) -> None:
         return await visit(lender, host) == page
 
     await until(is_shown)
+
+
+async def test_domain_stays_open_while_an_adoption_has_stored_only_the_services(lender: Lender) -> None:
+    ann, host = lender.ann, "shop.example.org"
+    ann.member = ann.member.model_copy(update={"admin": True})
+    assert await ann.add_domain(host) == ""
+    await wait_for_page(lender, host, "ann")
+
+    ann.owner = ann.owner.model_copy(update={"remote_id": join_remote_id(LOCAL_PROVIDER_ID, "lost")})
+    names = {"origin_id": "lost", "origin_name": "lost", "controller_id": ann.member.id, "controller_name": "ann"}
+    claim = ControlClaim.model_validate(names | {"app": "shop", "created_at": clock(), "epoch": 9})
+    entry = ControlEntry(record=ControlRecord(claim=claim, certificate="", signature=""), role="controller")
+    await ann.store.controls.save(entry.model_copy(update={"pending_import": "trusted"}))
+    await ann.store.domains.delete(host)
+    gateway = ann.create_gateway()
+    with pytest.raises(GatewayUnavailable, match="adoption of shop is not complete"):
+        await gateway.refresh()
+    assert await visit(lender, host) == "ann"
+
+    await ann.store.controls.save(entry)
+    await gateway.refresh()
+    await wait_for_page(lender, host, "")
 
 
 async def test_borrower_never_takes_a_host_or_a_port_from_others(lender: Lender) -> None:

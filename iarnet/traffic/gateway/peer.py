@@ -79,11 +79,18 @@ class PeerGateway(StoredGateway):
         self._get_info = get_info
         self._was_trusted = get_info().trusted_with_secrets
         self._apps = store.apps
+        self._controls = store.controls
         self._call = call
         self._sent_version = 0
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
-        """Send the stored configuration. A change of trust alters it without a change in the store."""
+        """Send the stored configuration. A change of trust alters it without a change in the store.
+
+        An adoption stores the services before the domains and bindings. Until it has stored all, the owner keeps
+        serving the previous controller's configuration, and this raises `GatewayUnavailable`.
+        """
+        if app and self._get_info().adopted_origin_id:
+            await self._require_complete_adoption(app)
         if self._was_trusted != (is_trusted := self._get_info().trusted_with_secrets):
             self._was_trusted, self._version = is_trusted, None
         await super().refresh(app, within_s)
@@ -144,6 +151,11 @@ class PeerGateway(StoredGateway):
     async def domain_errors(self) -> dict[str, str]:
         """Return no errors: a domain that one peer refuses has not failed. See `query_domains`."""
         return {}
+
+    async def _require_complete_adoption(self, app: str) -> None:
+        if any(entry.pending_import for entry in await self._controls.list(app)):
+            hint = f"If this lasts, run `iarnet apps adopt {app}` again."
+            raise GatewayUnavailable(f"The adoption of {app} is not complete.", where=self._provider_id, hint=hint)
 
     async def _read(self, app: str) -> AppTrafficConfig:
         config = _to_config(await self._store.get_app_traffic(app, self._provider_id))
