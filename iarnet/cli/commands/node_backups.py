@@ -96,7 +96,7 @@ def restore_node(
 ) -> None:
     """Restore a node's backup into an empty data directory.
 
-    The backed-up node must not run any more. Afterwards, start the node with `iarnet up`.
+    The backed-up node must not run any more. Afterwards, start its service, or run `iarnet up`.
     """
     import asyncio
 
@@ -119,9 +119,8 @@ def restore_node(
     _report_missing_files(session, backup)
     if backup.node != settings.node_name:
         output.print_note(f"Set node_name to {backup.node}, or the node becomes {settings.node_name}.", "yellow")
-    output.print_result(
-        {"backup": backup, "is_store_restored": is_store_restored}, f"{text} Start it with `iarnet up`."
-    )
+    text += " Start its service, or run `iarnet up`."
+    output.print_result({"backup": backup, "is_store_restored": is_store_restored}, text)
 
 
 def _report_missing_files(session: CliSession, backup: "NodeBackup") -> None:

@@ -12,6 +12,7 @@ from typing import IO
 from sqlalchemy import make_url
 
 from iarnet import __version__
+from iarnet.config.locations import CERTIFICATE_FILE_NAME, KEY_FILE_NAME
 from iarnet.config.settings import Settings
 from iarnet.errors import BackupCorrupt, Conflict, NotFound
 from iarnet.models.base import Timestamp, Value
@@ -181,8 +182,9 @@ def _restore_task_files(archive: tarfile.TarFile, directory: Path, undo: ExitSta
 
 
 def _locate_keys(settings: Settings) -> dict[str, Path]:
-    """Return the path of each key file by its name in the archive."""
-    return {_KEY: settings.secrets.key_file, "token": settings.token_file}
+    """Return the path of each key file by its name in the archive. Clients trust only this self-signed certificate."""
+    self_signed = {name: settings.data_dir / name for name in (CERTIFICATE_FILE_NAME, KEY_FILE_NAME)}
+    return {_KEY: settings.secrets.key_file, "token": settings.token_file, **self_signed}
 
 
 async def _find_owner(url: str) -> str | None:

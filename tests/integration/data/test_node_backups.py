@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import json
 import os
+import ssl
 import tarfile
 import tracemalloc
 from dataclasses import dataclass
@@ -23,6 +24,7 @@ from iarnet.models.task_files import FileSet
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.factory import open_store
 from iarnet.store.schema_upgrade import HEAD_REVISION
+from iarnet.traffic.certificates.self_signed import ensure_self_signed
 from tests.contract.store.builders import GIT
 from tests.support.cli import app as program
 from tests.support.data.backups import damage_largest_pack, require_restic
@@ -65,6 +67,7 @@ async def create_node(directory: Path) -> None:
     (directory / "network" / "node.key").write_text("identity")
     await NodeIdentity(directory, store.installation, secrets).save()
     await store.aclose()
+    ensure_self_signed(directory / "self-signed.crt", directory / "self-signed.key", hosts=["one.test"], now=now())
     (directory / "config.yaml").write_text("agent: {region: north}")
 
 
@@ -79,6 +82,9 @@ async def require_restored(directory: Path, url: str = "") -> None:
         await store.aclose()
     assert (directory / "network" / "node.key").read_text() == "identity"
     assert "north" in (directory / "config.restored.yaml").read_text()
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(
+        directory / "self-signed.crt", directory / "self-signed.key"
+    )
 
 
 def read_error(result: Result) -> str:
