@@ -162,8 +162,11 @@ def _upgrade(session: CliSession, target: _Target, wheel: NodePackage) -> None:
 
     try:
         reports = target.server.run("upgrade", files | read_release_switch(), show_step)
-    except (NodeUnreachable, KeyboardInterrupt):
+    except (NodeUnreachable, KeyboardInterrupt) as interruption:
         target.version = _UNKNOWN  # the server may go on
+        if isinstance(interruption, KeyboardInterrupt):
+            note = f"{target.name} settles on one version by itself. Run the same command again to see which."
+            session.output.print_note(to_single_line(note), "yellow")
         raise
     target.version = find_release(reports)
     if error := _explain_failure(target, reports, is_committed=target.version == wheel.release):

@@ -51,11 +51,17 @@ def read_package(path: Path | None) -> NodePackage:
             first, last = select_requirements(wheel.read(lock[0]).decode())
             (schema,) = re.findall(r'^HEAD_REVISION = "(.+)"$', wheel.read(_SCHEMA).decode(), re.MULTILINE)
     except (OSError, KeyError, ValueError, zipfile.BadZipFile) as error:
-        message = "This is not the wheel of a node with its console."
+        message = "This file is missing or damaged, or it is not the wheel of a node with its console."
         raise InvalidInput(message, where=str(path), hint=_HINT) from error
     name = WHEEL_NAME.replace(__version__, lock[1])
     files = {name: content, "requirements-1.txt": first.encode(), "requirements-2.txt": last.encode()}
     return NodePackage(path, f"{lock[1]}-{hashlib.sha256(content).hexdigest()[:12]}", schema, files)
+
+
+def parse_version(text: str) -> tuple[int, ...]:
+    """Return the major, minor and patch numbers of a version or a release, or zeros if it has none."""
+    match = re.match(r"(\d+)\.(\d+)\.(\d+)", text)
+    return tuple(map(int, match.groups())) if match else (0, 0, 0)
 
 
 def select_requirements(lock: str) -> tuple[str, str]:

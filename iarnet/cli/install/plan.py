@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from iarnet.cli.install.package import NodePackage
+from iarnet.cli.install.package import NodePackage, parse_version
 from iarnet.config.locations import CONFIG_FILE_NAME
 from iarnet.config.sections import is_loopback
 from iarnet.config.settings import (
@@ -60,6 +60,8 @@ def plan_installation(
     if not (installed := find_release(facts)):
         files |= package.files
         steps["release"] = f"Install IARNet {package.version} and its Python dependencies, from {package.path}"
+    elif parse_version(installed) > parse_version(package.version):
+        steps["kept"] = f"Keep IARNet {installed}, which is newer than {package.path}"
     elif installed != package.release:
         steps["kept"] = f"Keep IARNet {installed}. `iarnet node upgrade` installs {package.release}"
     if changed := [key for key in layer if key not in existing or existing[key].value != layer[key].value]:

@@ -1,14 +1,13 @@
 """Planning of an upgrade from the facts that `server.sh` reports."""
 
 import json
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 import yaml
 
-from iarnet.cli.install.package import NodePackage
+from iarnet.cli.install.package import NodePackage, parse_version
 from iarnet.cli.install.plan import decode_output, find_release
 from iarnet.cli.rest import schemas
 from iarnet.errors import ConfirmationRequired, Conflict, NotFound
@@ -76,15 +75,15 @@ def require_upgradable(node: InstalledNode, package: NodePackage, *, is_backed_u
         Conflict: The version is older than the node's, or too new for a running member.
         ConfirmationRequired: The node's version could not use its PostgreSQL database after the migration.
     """
-    target = _parse_version(package.version)
-    if target < _parse_version(node.release):
+    target = parse_version(package.version)
+    if target < parse_version(node.release):
         raise Conflict(
             f"{node.name} has {node.release}, and cannot be downgraded to {package.version}. Nothing was changed.",
             where=str(package.path),
             hint="Pass a newer wheel with --package. To undo an upgrade, see docs/how-to/upgrade.md.",
         )
     for info in (member["info"] for member in node.members if member["status"] == "alive"):
-        major, minor, _ = _parse_version(info["version"])
+        major, minor, _ = parse_version(info["version"])
         if major == target[0] and minor + 1 < target[1]:
             raise Conflict(
                 f"{package.version} may not work with {info['version']}, which {info['name']} has.",
@@ -101,8 +100,3 @@ def require_upgradable(node: InstalledNode, package: NodePackage, *, is_backed_u
             hint="Stop all processes of the node, back up its database with pg_dump, and run "
             "`iarnet node upgrade USER@HOST --backed-up`.",
         )
-
-
-def _parse_version(text: str) -> tuple[int, ...]:
-    match = re.match(r"(\d+)\.(\d+)\.(\d+)", text)
-    return tuple(map(int, match.groups())) if match else (0, 0, 0)

@@ -51,6 +51,7 @@ def test_an_installed_release_is_kept() -> None:
     found = plan({}, program="/opt/iarnet/releases/0.0.9-def/bin/iarnet")
     assert "node.whl" not in found.files
     assert found.steps["kept"] == "Keep IARNet 0.0.9-def. `iarnet node upgrade` installs 0.1.0-abc"
+    assert "upgrade" not in plan({}, program="/opt/iarnet/releases/0.2.0-def/bin/iarnet").steps["kept"]
 
 
 def test_plan_names_the_terms_only_for_a_public_domain_and_hides_secrets() -> None:
