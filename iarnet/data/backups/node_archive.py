@@ -182,7 +182,7 @@ def _restore_task_files(archive: tarfile.TarFile, directory: Path, undo: ExitSta
 
 
 def _locate_keys(settings: Settings) -> dict[str, Path]:
-    """Return the path of each key file by its name in the archive. Clients trust only this self-signed certificate."""
+    """Return the path of each key file by its name in the archive. Clients pin the self-signed certificate."""
     self_signed = {name: settings.data_dir / name for name in (CERTIFICATE_FILE_NAME, KEY_FILE_NAME)}
     return {_KEY: settings.secrets.key_file, "token": settings.token_file, **self_signed}
 
