@@ -22,7 +22,10 @@ class BindingOptions(Value):
     """How a resource or a model is bound to an application."""
 
     resource: AppName = Field(
-        default="", description="Omit it with `model`, from which it is then derived.", examples=["main"]
+        default="",
+        validate_default=False,
+        description="Omit it with `model`, from which it is then derived.",
+        examples=["main"],
     )
     model: ModelName | None = Field(default=None, description="A model of any trusted node.", examples=[None])
     components: tuple[ComponentName, ...] = Field(
