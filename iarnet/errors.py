@@ -338,7 +338,7 @@ class ProviderUnavailable(ProviderError):
     """The provider is unreachable.
 
     Attributes:
-        answered_at: Monotonic time of its last response on this machine; 0 if unknown.
+        answered_at: Monotonic time on this machine at which it was last known to work; 0 if unknown.
     """
 
     status = 503

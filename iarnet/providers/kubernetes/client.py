@@ -78,6 +78,7 @@ class KubernetesClient:
         self._connecting = asyncio.Lock()
         self._closing: set[asyncio.Task[None]] = set()
         self._disconnected_at = -math.inf
+        self._answered_at = 0.0
 
     async def get(self, kind: Kind, namespace: str | None, name: str) -> Object | None:
         """Return an object from the server, or None if it doesn't exist."""
@@ -318,6 +319,7 @@ class KubernetesClient:
                 with self._translate_errors(api):
                     async with await self._send(api, method, path, query, body, content_type, timeout_s) as response:
                         if response.status < 300:
+                            self._answered_at = time.monotonic()
                             yield response
                             return
                         status = _parse_status(response.status, await response.read())
@@ -427,9 +429,10 @@ class KubernetesClient:
             yield
         except (aiohttp.ClientError, OSError) as error:
             self._disconnected_at = time.monotonic()
-            raise translate_connection_error(
-                error, host=api.configuration.host, provider_id=self.provider_id
-            ) from error
+            translated = translate_connection_error(error, host=api.configuration.host, provider_id=self.provider_id)
+            # A server that accepts a request and doesn't respond is hung; that is no brief outage.
+            translated.answered_at = 0.0 if isinstance(error, TimeoutError) else self._answered_at
+            raise translated from error
 
 
 def build_selectors(labels: Mapping[str, str] | None, fields: str) -> Query:

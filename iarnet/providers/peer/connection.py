@@ -1,6 +1,7 @@
 """Calls and streams to one provider of one peer, which fail as soon as gossip has lost that peer."""
 
 import asyncio
+import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
@@ -33,6 +34,7 @@ class PeerConnection:
         self._node_id = node_id
         self._remote_id = remote_id
         self._problem = ""
+        self._returned_at = 0.0
         self._waits: set[asyncio.Timeout] = set()
         self._confirmed = asyncio.Event()
         self._confirm_by = asyncio.get_running_loop().time() + _CONFIRMATION_TIMEOUT_S
@@ -41,6 +43,8 @@ class PeerConnection:
 
     def set_problem(self, problem: str) -> None:
         """Fail running and future calls with `problem`, or let calls pass again if it is empty."""
+        if self._problem and not problem:
+            self._returned_at = time.monotonic()
         self._problem = problem
         self._confirmed.set()
         self._interrupt_calls()
@@ -98,16 +102,23 @@ class PeerConnection:
         except TimeoutError:
             raise self._unavailable_error() from None
         except IarnetError as error:
-            raise translate_error(error, self.provider_id) from None
+            raise self._note_return(translate_error(error, self.provider_id)) from None
 
     def _interrupt_calls(self) -> None:
         for wait in self._waits if self._problem else ():
             if not wait.expired():
                 wait.reschedule(0)
 
-    def _unavailable_error(self) -> ProviderUnavailable:
+    def _note_return(self, error: IarnetError) -> IarnetError:
+        """Tell the caller when the previous outage ended, so that brief ones do not add up to a failure."""
+        if isinstance(error, ProviderUnavailable):
+            error.answered_at = self._returned_at
+        return error
+
+    def _unavailable_error(self) -> IarnetError:
         message = self._problem or f"Provider {self.provider_id} does not respond."
-        return ProviderUnavailable(message, where=self.provider_id, hint="See `iarnet network peers ls`.")
+        hint = "See `iarnet network peers ls`."
+        return self._note_return(ProviderUnavailable(message, where=self.provider_id, hint=hint))
 
 
 class GuardedStream:

@@ -189,6 +189,22 @@ async def test_loss_of_the_peer_ends_running_calls_and_streams(pair: PeerPair) -
     assert (await provider.check_health()).reachable
 
 
+async def test_error_tells_a_new_outage_from_a_lasting_one(pair: PeerPair) -> None:
+    provider, _ = lend(pair)
+
+    async def fail() -> float:
+        with pytest.raises(ProviderUnavailable) as raised:
+            await provider.inspect(NAME)
+        return raised.value.answered_at
+
+    provider.connection.set_problem("Node lender is dead.")
+    first = await fail()
+    assert await fail() == first
+    provider.connection.set_problem("")
+    await pair.lender.stop()
+    assert await fail() > first
+
+
 async def test_calls_wait_for_a_peer_that_is_being_upgraded(pair: PeerPair) -> None:
     provider, _ = lend(pair)
     provider.connection.expect_return("Node lender is being upgraded.", 600)

@@ -174,6 +174,21 @@ async def test_outage_fails_readers_and_recovers(api_server: FakeApiServer, clus
     assert read_values(await cluster.cache.watch(CONFIG_MAP)) == {"meanwhile": ""}
 
 
+async def test_error_tells_a_new_outage_from_a_lasting_one(api_server: FakeApiServer, cluster: Cluster) -> None:
+    async def fail() -> float:
+        with pytest.raises(ProviderUnavailable) as raised:
+            await cluster.client.list(CONFIG_MAP)
+        return raised.value.answered_at
+
+    await api_server.stop()
+    first = await fail()
+    assert await fail() == first
+    await api_server.start()
+    await cluster.client.list(CONFIG_MAP)
+    await api_server.stop()
+    assert await fail() > first
+
+
 async def test_rotated_token_is_loaded_without_an_error(api_server: FakeApiServer, cluster: Cluster) -> None:
     watch = await cluster.cache.watch(CONFIG_MAP)
     api_server.token = api_server.client_token = "second"
