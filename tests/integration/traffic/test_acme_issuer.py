@@ -21,6 +21,7 @@ from iarnet.errors import (
 from iarnet.models.domains import AcmeChallenge
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.traffic.certificates.acme_issuer import AcmeIssuer
+from iarnet.traffic.certificates.self_signed import ensure_self_signed
 from tests.support.ports import find_free_port
 from tests.support.traffic.pebble_server import BLOCKED, ChallengeServer, PebbleServer, run_pebble
 from workers.node import utc_now
@@ -129,7 +130,7 @@ async def test_untrusted_server_is_unavailable(pebble: PebbleServer, secrets: En
 async def test_request_timeout(pebble: PebbleServer, secrets: EncryptedSecretStore) -> None:
     async with unresponsive_server() as port:
         error = await issue_error(
-            make_issuer(pebble, secrets, directory=f"http://127.0.0.1:{port}/", request_timeout_s=1)
+            make_issuer(pebble, secrets, directory=f"https://127.0.0.1:{port}/", request_timeout_s=1)
         )
     assert isinstance(error, AuthorityUnavailable)
     assert "timed out" in error.message
@@ -157,29 +158,41 @@ async def unresponsive_server(port: int = 0) -> AsyncIterator[int]:
         await listener.wait_closed()
 
 
-async def test_non_acme_server_is_unavailable(pebble: PebbleServer, secrets: EncryptedSecretStore) -> None:
-    port = find_free_port()
-    gone = await issue_error(make_issuer(pebble, secrets, directory=f"http://127.0.0.1:{port}/"))
+@asynccontextmanager
+async def answering_server(directory: Path, head: str, body: bytes = b"") -> AsyncIterator[dict[str, Any]]:
+    """Run an HTTPS server with one response, and yield the issuer's settings for it."""
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(f"HTTP/1.1 {head}\r\ncontent-length: {len(body)}\r\nconnection: close\r\n\r\n".encode() + body)
+        writer.close()
+
+    certificate, key, context = directory / "crt", directory / "key", ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    ensure_self_signed(certificate, key, hosts=(), now=utc_now())
+    context.load_cert_chain(certificate, key)
+    async with await asyncio.start_server(answer, "127.0.0.1", 0, ssl=context) as listener:
+        yield {"directory": f"https://127.0.0.1:{listener.sockets[0].getsockname()[1]}/", "ca_bundle": certificate}
+
+
+async def test_non_acme_server_is_unavailable(
+    pebble: PebbleServer, secrets: EncryptedSecretStore, tmp_path: Path
+) -> None:
+    gone = await issue_error(make_issuer(pebble, secrets, directory=f"https://127.0.0.1:{find_free_port()}/"))
     assert isinstance(gone, AuthorityUnavailable)
-    async with ChallengeServer().serving(port):
-        other = await issue_error(make_issuer(pebble, secrets, directory=f"http://127.0.0.1:{port}/"))
+    async with answering_server(tmp_path, "404 Not Found") as settings:
+        other = await issue_error(make_issuer(pebble, secrets, **settings))
     assert isinstance(other, AuthorityUnavailable)
     assert "status 404" in other.message
 
 
-async def test_rate_limit_reports_retry_after(pebble: PebbleServer, secrets: EncryptedSecretStore) -> None:
+async def test_rate_limit_reports_retry_after(
+    pebble: PebbleServer, secrets: EncryptedSecretStore, tmp_path: Path
+) -> None:
     """Pebble has no rate limits, so this imitates Let's Encrypt's response (RFC 8555, section 6.6)."""
-
-    async def limit(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        await reader.readuntil(b"\r\n\r\n")
-        body = b'{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many new orders recently"}'
-        head = f"HTTP/1.1 429 Slow\r\nretry-after: 1234\r\ncontent-length: {len(body)}\r\nconnection: close\r\n"
-        writer.write(head.encode() + b"content-type: application/problem+json\r\n\r\n" + body)
-        writer.close()
-
-    port = find_free_port()
-    async with await asyncio.start_server(limit, "127.0.0.1", port):
-        error = await issue_error(make_issuer(pebble, secrets, directory=f"http://127.0.0.1:{port}/"))
+    head = "429 Slow\r\nretry-after: 1234\r\ncontent-type: application/problem+json"
+    body = b'{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many new orders recently"}'
+    async with answering_server(tmp_path, head, body) as settings:
+        error = await issue_error(make_issuer(pebble, secrets, **settings))
     assert isinstance(error, RateLimited)
     assert "too many new orders recently" in error.message
     assert error.retry_after_s == 1234
