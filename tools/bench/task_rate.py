@@ -44,9 +44,9 @@ def _measure_batch(directory: Path, count: int) -> BenchmarkResult:
     return BenchmarkResult(
         f"{count} short container tasks, submission to completion",
         f"{ours_s:.1f} s; {ours_s / theirs_s:.2f}×",
-        "≤ 1.0×",
+        "≤ 0.95×",
         f"Nomad batch jobs: {theirs_s:.1f} s",
-        met=ours_s <= theirs_s,
+        met=ours_s <= 0.95 * theirs_s,
     )
 
 
