@@ -90,9 +90,12 @@ async def test_a_rotation_restarts_members_only_if_the_quorum_holds(harness: Mem
     harness.primary = "member-2"
     assert (await rotate())["notes"] == []
     steps = [entry for entry in harness.log if entry.startswith(("rotate", "step-down", "remove", "start"))]
-    restarts = [f"{step} member-{n}" for n in (3, 2, 1) for step in ("step-down", "remove", "start")]
+    # They restart in the reverse of the order in which they started, and they started concurrently.
+    members = [entry.split()[1] for entry in steps if entry.startswith("step-down")]
+    assert sorted(members) == ["member-1", "member-2", "member-3"]
+    restarts = [f"{step} {member}" for member in members for step in ("step-down", "remove", "start")]
     assert steps == ["rotate member-2", *restarts]
 
-    await harness.lose("member-3")
+    await harness.lose(harness.locations["member-3"])
     assert "member-3 is unreachable" in (await rotate())["notes"][0]
     assert harness.log == ["rotate member-2"]
