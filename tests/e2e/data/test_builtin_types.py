@@ -58,7 +58,7 @@ def test_data_returns_after_the_resource_was_destroyed(node: NodeProcess, type_n
     run("resources", "unbind", "-a", APP, resource)
     assert "outside its volumes" not in run("apps", "stop", resource)
     run("resources", "rm", resource, "--yes", "--delete-data")
-    assert node.ok("--json", "volumes", "ls", resource).json["volumes"] == []
+    assert resource not in node.ok("--json", "volumes", "ls").out
 
     # The restored resource has a new password, which the server must accept in place of the one in its backup.
     run("backups", "restore", backup)
