@@ -23,6 +23,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark
 FAULTS = 30
 # The name of a WAL file starts with its timeline, which every promotion increments.
 INSERT = "INSERT INTO writes VALUES ($1) RETURNING left(pg_walfile_name(pg_current_wal_lsn()), 8)"
+# asyncpg raises the last one if the server announces its shutdown between two statements.
+CONNECTION_ERRORS = (asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError)
 # The image has no pkill.
 SIGNAL = (
     'for p in /proc/[0-9]*; do [ "$(cat $p/comm 2>&1)" != "$1" ] || { kill -s "$0" ${p#/proc/}; n=1; }; done; [ $n ]'
@@ -214,7 +216,7 @@ def keep_writing(nodes: Sequence[ClusterNode]) -> Iterator[list[Write]]:
         while not done.wait(0.3):
             try:
                 address = address or read_address(node)
-                with node.host.enter(), suppress(asyncpg.PostgresError, asyncpg.InterfaceError):
+                with node.host.enter(), suppress(*CONNECTION_ERRORS):
                     asyncio.run(write(node, address))
             except (OSError, ClusterError):
                 address = ""  # the member may be in a new container
