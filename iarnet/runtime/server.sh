@@ -188,6 +188,7 @@ start_service() {
 restart_node() {
     systemctl stop $service
     systemctl reset-failed $service 2>/dev/null || true
+    restarted_at=$(date +%s.%6N)
     systemctl start $service
     wait_for_node
 }
@@ -204,7 +205,7 @@ wait_for_node() {
 
 read_journal() {
     journalctl --sync
-    journalctl --unit $service --identifier iarnet --output cat --lines 14
+    journalctl --unit $service --identifier iarnet --output cat --lines 14 ${restarted_at:+--since=@$restarted_at}
 }
 
 # The service settles an upgrade before its node starts. That may be killed, and then begins again.

@@ -177,6 +177,34 @@ def test_every_failure_leaves_one_working_version(site: Site) -> None:
     assert "iarnet" not in box.run("ls", "/opt", "/etc/systemd/system")
 
 
+def test_guide_undoes_an_upgrade_that_has_succeeded(site: Site) -> None:
+    lab, box, destination = site.lab, site.box, f"root@{site.box.name}"
+    backup = ("runuser", "-u", "iarnet", "--", "iarnet", "node", "backup")
+    repository = ("/var/tmp/backups", "--key-file=/var/tmp/key")
+    box.run("sh", "-c", "echo a-key-for-this-test-and-nothing-else >/var/tmp/key")
+    box.run(*backup, "create", *repository, "--init")
+    containers = box.run("docker", "ps", "--quiet")
+    site.upgrade(build_next_wheel(lab, "next"), fails=False)
+
+    lab.iarnet("node", "uninstall", destination, "--yes")
+    refused = lab.iarnet("node", "install", destination, "--yes", fails=True)
+    assert "written by a newer version" in refused
+    assert '"level": "info"' not in refused, "the lines of earlier runs hide the cause"
+
+    box.run("mv", DATA, f"{DATA}.newer")
+    lab.iarnet("node", "install", destination, "--yes")
+    box.run("systemctl", "stop", "iarnet@iarnet")
+    box.run("find", DATA, "-mindepth", "1", "-delete")
+    box.run("cp", "-p", f"{DATA}.newer/config.yaml", DATA)
+    box.run(*backup, "restore", *repository)
+    lab.iarnet("node", "install", destination, "--yes")
+
+    site.wait_until_working()
+    assert read_installation(box) == OLD
+    assert box.run("docker", "ps", "--quiet") == containers
+    lab.iarnet("apps", "restart", "site")
+
+
 def test_postgresql_is_never_restored(tmp_path: Path) -> None:
     with create_lab(tmp_path) as lab, lab.host.enter(), temporary_cluster(lab.host.ip) as cluster:
         database = f"{cluster}/postgres"
