@@ -147,7 +147,8 @@ def test_compose_variable_is_requested_and_the_abandoned_import_is_discarded(
     expect(page.get_by_role("group", name="TAG")).to_contain_text("compose.yaml:3 · choose a tag")
     page.get_by_label("Value of TAG").fill("stable")
     press(page, "Save and continue")
-    expect(page.get_by_role("group", name="web")).to_contain_text("busybox:stable")
+    expect(page).to_have_url(re.compile("step=plan"))
+    expect(page.locator("[data-component=web]")).to_contain_text("busybox:stable")
     assert node.api("GET", "/api/v1/apps/abandoned").json()["git"]["credential"] == "credentials/abandoned"
 
     page.goto("/ui/import")
