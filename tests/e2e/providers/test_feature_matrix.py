@@ -148,7 +148,8 @@ def setup(
             case "remote":
                 place = testbed.add_remote_engine(f"--config-value=devices={json.dumps([device])}")
             case "peer":
-                place = testbed.add_peer(**settings, **configure_devices(device))
+                # The applications of earlier tests keep running, and tasks and models take a lease each.
+                place = testbed.add_peer(**settings, **configure_devices(device), IARNET_SHARING__APPLICATIONS="16")
             case "kubernetes":
                 kube = testbed.stack.enter_context(request.getfixturevalue("kubernetes_cluster").scope())
                 place = testbed.add_kubernetes(kube, kube.create_namespace())
