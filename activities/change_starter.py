@@ -30,7 +30,7 @@ _WORKFLOW_TYPES = {"stop": "StopApp", "delete": "DeleteApp"}
 _PREEMPTIBLE_TYPES = ("DeployApp", "DeployResource", MOVE_WORKFLOW)
 _REQUESTER_MEMO_KEY = "asker"
 _RPC_TIMEOUT = timedelta(seconds=10)
-_CLOSE_TIMEOUT_S = 5.0
+_CLOSE_TIMEOUT_S = 10.0
 _AUTOMATIC_REQUEST = {
     "may_add_capabilities": False,
     "denied_actions": tuple(sorted(SETTING_ACTIONS - list_role_actions("deployer", in_all_projects=False))),
@@ -182,12 +182,11 @@ class ChangeStarter:
         return holder is not None and holder.workflow_type in _PREEMPTIBLE_TYPES
 
     async def _wait_until_closed(self, app: str, run_id: str | None) -> bool:
-        """Wait for a run whose deployment is recorded as finished, and return whether it closed.
+        """Wait for a run that has reported its outcome, and return whether it closed.
 
-        A client that has seen a deployment finish may start the next one just before the run closes.
+        A client that has seen a deployment or a rollout finish may start the next change just before the run closes.
         """
-        newest = await self.store.deployments.list(app, limit=1)
-        if not newest or newest[0].run_id != run_id or newest[0].status == "running":
+        if not await self._has_reported_outcome(app, run_id):
             return False
         with suppress(TimeoutError):
             with suppress(WorkflowFailureError):
@@ -195,6 +194,16 @@ class ChangeStarter:
                     await self.client.get_workflow_handle(change_workflow_id(app), run_id=run_id).result()
             return True
         return False
+
+    async def _has_reported_outcome(self, app: str, run_id: str | None) -> bool:
+        newest = await self.store.deployments.list(app, limit=1)
+        if not newest or newest[0].run_id != run_id:
+            return False
+        # A deployment closes the rollout that it ends, and updates the gateways, before it records its own outcome.
+        return newest[0].status != "running" or any(
+            each.ending_deployment == newest[0].id and not each.is_open
+            for each in await self.store.rollouts.list_rollouts(app, limit=1)
+        )
 
 
 async def check_automatic_change(
