@@ -340,7 +340,7 @@ PROJECTS: Mapping[str, Project] = {
             "all": "web: env | grep -v -e ^HOSTNAME= -e ^SECRET_KEY= | sort",
             "placeholder": "web: echo $SECRET_KEY",
         },
-        reported={"placeholder": "SECRET_KEY has a placeholder value"},
+        reported={"placeholder": "SECRET_KEY has no secret value"},
     ),
     "env-files": Project(
         compose(
