@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 INVALID_FIELD_HINT = "Use a different value. See --help."
 
 _CONNECT_TIMEOUT_S, _READ_TIMEOUT_S = 5.0, 60.0
+# A change may take effect after the client has given up, and an overloaded node takes up to eight times as long.
+_CHANGE_TIMEOUT_S = 8 * _READ_TIMEOUT_S
 # A live stream sends a keep-alive comment every 15 seconds.
 _STREAM_TIMEOUT_S = 45.0
 # The node responds to an upload once it has stored all of it.
@@ -147,7 +149,8 @@ class ApiClient(Routes):
         body: Any = None,
         within_s: float | None = None,
     ) -> object:
-        response = self._send(method, path, query, body, within_s or _READ_TIMEOUT_S)
+        default_s = _READ_TIMEOUT_S if method == "GET" else _CHANGE_TIMEOUT_S
+        response = self._send(method, path, query, body, within_s or default_s)
         return _decode_json(response) if response.content else None
 
     def _send(
@@ -172,6 +175,8 @@ class ApiClient(Routes):
                         response.read()
                     _raise_for_error(response)
                     yield response
+            except httpx.ReadTimeout as error:
+                raise self._unanswered(method, within_s) from error
             except httpx.TransportError as error:
                 raise self._unreachable(error) from error
 
@@ -225,6 +230,15 @@ class ApiClient(Routes):
     def is_local(self) -> bool:
         """Whether the node is on loopback, in which case proxy environment variables are ignored."""
         return urlsplit(self.address).hostname in ("localhost", "127.0.0.1", "::1")
+
+    def _unanswered(self, method: str, within_s: float) -> NodeUnreachable:
+        return NodeUnreachable(
+            f"The node has not responded for {within_s:g} s.",
+            where=self.address,
+            hint="It may be overloaded. Check the load on its machine, then try again."
+            if method == "GET"
+            else "It may be overloaded, and may still carry out the request. Check the result before you repeat it.",
+        )
 
     def _unreachable(self, error: httpx.TransportError) -> IarnetError:
         if isinstance(error, httpx.UnsupportedProtocol):

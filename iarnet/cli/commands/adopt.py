@@ -8,7 +8,6 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import get_session
 
 _COLUMNS = ("application", "origin", "controller", "revision", "adoptable")
-_TIMEOUT_S = 120.0
 
 
 def adopt_app(
@@ -24,7 +23,7 @@ def adopt_app(
     Run it on an admin node. Running instances are kept, and healing resumes.
     """
     session = get_session(ctx)
-    result = session.client.post("adoptions", app, body={"origin": origin}, within_s=_TIMEOUT_S)
+    result = session.client.post("adoptions", app, body={"origin": origin})
     lines = [f"Adopted {app} of {result['origin']}: revision {result['revision']} from {result['source']}."]
     lines += [*result["notes"], f"Follow its healing with `iarnet status {app}`."]
     session.output.print_result(result, "\n".join(lines))

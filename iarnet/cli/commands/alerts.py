@@ -20,7 +20,6 @@ AppOption = Annotated[
     str | None, typer.Option("--app", "-a", metavar="APP", help="Only this application or resource.")
 ]
 _ReceiverArgument = Annotated[str, typer.Argument(metavar="NAME", help="The receiver's name.", show_default=False)]
-_TEST_TIMEOUT_S = 120.0
 
 
 def list_alerts(
@@ -129,7 +128,7 @@ def send_test_notification(
 ) -> None:
     """Send a test notification."""
     session = get_session(ctx)
-    found = session.client.post("alert-receivers", name, "test", within_s=_TEST_TIMEOUT_S, all_projects=all_projects)
+    found = session.client.post("alert-receivers", name, "test", all_projects=all_projects)
     session.output.print_result(found, f"The receiver {name} accepted a test notification.")
 
 

@@ -21,7 +21,6 @@ from iarnet.models.quantity import format_size, parse_duration
 from iarnet.models.resources import MIB
 
 _WAIT_S = 10
-_OWNER_TIMEOUT_S = 60.0
 
 _Text = str | None
 _Texts = list[str] | None
@@ -148,9 +147,7 @@ def renew_allocation(
 ) -> None:
     """Set a new expiry for an active allocation."""
     session, body = get_session(ctx), {"duration_secs": _parse_seconds(duration, "--ttl")}
-    found = session.client.post(
-        "allocations", _validate(allocation_id), "renew", body=body, within_s=_OWNER_TIMEOUT_S
-    )
+    found = session.client.post("allocations", _validate(allocation_id), "renew", body=body)
     text = f"Allocation {allocation_id} expires at {_format_time(found['expires_at'])}. {found['message']}"
     session.output.print_result(found, to_single_line(text).strip())
 
@@ -161,7 +158,7 @@ def release_allocation(ctx: typer.Context, allocation_id: _AllocationArgument) -
     Tasks and claims that run in it continue, and those that wait for it fail.
     """
     session = get_session(ctx)
-    found = session.client.post("allocations", _validate(allocation_id), "release", within_s=_OWNER_TIMEOUT_S)
+    found = session.client.post("allocations", _validate(allocation_id), "release")
     outcome = f"has ended as {found['status']}" if found["ended_at"] else "is being released"
     session.output.print_result(found, f"Allocation {allocation_id} {outcome}.")
 

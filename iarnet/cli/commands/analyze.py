@@ -33,10 +33,6 @@ from iarnet.sources.base import SourceTree
 _ExplainOption = Annotated[bool, typer.Option("--explain", help="Show the evidence for each detected fact.")]
 
 
-# Slightly longer than the node's own timeout.
-_ANALYSIS_TIMEOUT_S = 310.0
-
-
 def analyze(
     ctx: typer.Context,
     target: Annotated[
@@ -97,9 +93,7 @@ def _analyze_repository(session: CliSession, git: GitSource, variables: Variable
             raise
         session.output.print_note("No node is running; fetching and analyzing locally.")
         return asyncio.run(_fetch_and_analyze(session, git, variables, allow_file=False))
-    return parse_analysis(
-        node.post("analyses", body=git.model_dump() | variables, within_s=_ANALYSIS_TIMEOUT_S), extra="ignore"
-    )
+    return parse_analysis(node.post("analyses", body=git.model_dump() | variables), extra="ignore")
 
 
 async def _analyze_directory(

@@ -13,8 +13,6 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import ConfirmationRequired, InvalidInput, NodeUnreachable
 
-# The node may first have to finish a renewal, in which it tries each admin node in turn.
-_REQUEST_TIMEOUT_S = 240.0
 _SWITCH_TIMEOUT_S = 60.0
 _POLL_INTERVAL_S = 0.25
 _Node = schemas.RotationCandidate
@@ -131,7 +129,7 @@ def _find_id(nodes: dict[str, _Node], text: str, option: str) -> str:
 def _rotate(session: CliSession, kept: Sequence[_Node]) -> None:
     members = [{key: node[key] for key in ("id", "name", "admin")} for node in kept]
     body = {"recovery_key": read_secret_value("Recovery key"), "members": members}
-    status = session.client.post("network", "ca", "rotate", body=body, within_s=_REQUEST_TIMEOUT_S)
+    status = session.client.post("network", "ca", "rotate", body=body)
     running = {node["name"] for node in kept if node["status"] == "alive"}
     deadline = time.monotonic() + _SWITCH_TIMEOUT_S
     while late := sorted(running.intersection(status["pending_rotation"])):

@@ -247,7 +247,7 @@ def _join(session: CliSession, client: ApiClient) -> None:
         session.output.print_note(describe_recovery_key(admin_client.post("network", "init")))
     if own["role"] == "none":
         body = {"token": admin_client.post("network", "tokens")["token"], "timeout_s": _JOIN_TIMEOUT_S}
-        client.post("network", "join", body=body, within_s=3 * _JOIN_TIMEOUT_S)
+        client.post("network", "join", body=body)
     admin_client.patch("network", "access-lists", "trust", body={"add": [own["name"]]})
     deadline = time.monotonic() + _JOIN_TIMEOUT_S
     while own["allow_remote_access"] and not _has_provider(admin_client, own["node_id"]):

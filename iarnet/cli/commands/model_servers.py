@@ -93,7 +93,7 @@ def remove_model(
 
 
 def _request_server(session: CliSession, body: dict[str, object]) -> schemas.ResourceAccepted:
-    accepted = session.client.post("models", body=body, within_s=_SERVE_TIMEOUT_S)
+    accepted = session.client.post("models", body=body)
     sizes = ", ".join(f"{key}={accepted['config'][key]}" for key in ("cpu", "memory", "gpus", "context_length"))
     session.output.print_note(f"Starting {accepted['id']} with {accepted['type']} ({sizes}).")
     return accepted

@@ -14,8 +14,6 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
-_ATTACH_TIMEOUT_S = 60.0
-
 
 def list_models(ctx: typer.Context) -> None:
     """List the AI models of this node and of the network."""
@@ -82,7 +80,7 @@ def attach_server(
         "name": None if name is None else validate_resource_name(name),
         "key": None if key_file is None else _read_key(session, key_file),
     }
-    found = session.client.post("models", "attach", body=body, within_s=_ATTACH_TIMEOUT_S)
+    found = session.client.post("models", "attach", body=body)
     models = ", ".join(each["model"] for each in found["replicas"])
     session.output.print_result(found, f"Attached {found['url']} as {found['name']}, with the models: {models}")
     if found["shared_models"]:

@@ -16,8 +16,6 @@ from iarnet.cli.rest import schemas
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict, InvalidInput
 
-# The node may be trying each of its admin nodes in turn.
-_RENEWAL_TIMEOUT_S = 240.0
 _REGISTRATION_TIMEOUT_S = 45.0
 _MAX_LISTED_NAMES = 10
 _UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -126,7 +124,7 @@ def leave_network(
     consequence = "Nothing manages this work afterward. " if work else ""
     confirm_action(session, f"Leave the network? {consequence}Joining again needs a token.", yes=yes)
     body = {"force": force, "strand_work": bool(work)}
-    status = session.client.post("network", "leave", body=body, within_s=_RENEWAL_TIMEOUT_S)
+    status = session.client.post("network", "leave", body=body)
     session.output.print_result(status | {"stranded": work}, f"{status['name']} left the network.")
 
 
@@ -165,7 +163,7 @@ def renew_certificate(
     A node also does this by itself, halfway through the certificate's lifetime and after a rotation of the CA.
     """
     session = get_session(ctx)
-    status = session.client.post("network", "renew", body={"address": address or ""}, within_s=_RENEWAL_TIMEOUT_S)
+    status = session.client.post("network", "renew", body={"address": address or ""})
     session.output.print_result(status, f"Renewed the certificate. It {_describe_expiry(status)}.")
 
 

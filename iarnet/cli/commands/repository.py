@@ -9,9 +9,6 @@ from iarnet.cli.arguments import AppArgument, CredentialOption, SetOption, to_re
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.session import get_session
 
-# Slightly longer than the node's default timeout for Git and for an analysis.
-_TIMEOUT_S = 310.0
-
 
 def list_branches(
     ctx: typer.Context,
@@ -21,7 +18,7 @@ def list_branches(
     """List the branches and tags of a Git repository."""
     session = get_session(ctx)
     body = {"url": to_repository_url(url, session.cwd), "credential": credential}
-    found = session.client.post("refs", body=body, within_s=_TIMEOUT_S)
+    found = session.client.post("refs", body=body)
     if session.output.json:
         return session.output.print_json(found)
     rows = [(name, "default branch" if name == found["default_branch"] else "branch") for name in found["branches"]]
@@ -32,7 +29,7 @@ def export_app(ctx: typer.Context, app: AppArgument, settings: SetOption = None)
     """Print components and settings as an iarnet.yaml."""
     session = get_session(ctx)
     body = {"settings": parse_overrides(session, validate_app_name(app), settings, None)["settings"]}
-    found = session.client.post("apps", app, "export", body=body, within_s=_TIMEOUT_S)
+    found = session.client.post("apps", app, "export", body=body)
     if session.output.json:
         return session.output.print_json(found)
     sys.stdout.write(found["content"])  # unwrapped; YAML has escaped the control characters
