@@ -6,6 +6,7 @@ The protocol is described in "Efficient detection of changes" in the Kubernetes 
 import asyncio
 import contextlib
 import contextvars
+import copy
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -410,4 +411,4 @@ def _build_closed_error(client: KubernetesClient) -> ProviderUnavailable:
 
 def _copy_error(error: IarnetError) -> IarnetError:
     """Copy an error that many callers raise, so that their tracebacks don't accumulate on one object."""
-    return type(error)(error.message, where=error.where, hint=error.hint)
+    return copy.copy(error)

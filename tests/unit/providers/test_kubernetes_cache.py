@@ -189,6 +189,25 @@ async def test_error_tells_a_new_outage_from_a_lasting_one(api_server: FakeApiSe
     assert await fail() > first
 
 
+async def test_error_of_a_watch_tells_of_a_new_outage(api_server: FakeApiServer, cluster: Cluster) -> None:
+    watch, health = await cluster.cache.watch(CONFIG_MAP), HealthReader(cluster)
+
+    async def fail() -> float:
+        await api_server.stop()
+        await eventually(is_failing, "the watch cannot connect")
+        with pytest.raises(ProviderUnavailable) as raised:
+            watch.list()
+        return raised.value.answered_at
+
+    async def is_failing() -> bool:
+        return watch.failure is not None
+
+    first = await fail()
+    await api_server.start()
+    await wait_for_health(health, reachable=True)
+    assert await fail() > first
+
+
 async def test_rotated_token_is_loaded_without_an_error(api_server: FakeApiServer, cluster: Cluster) -> None:
     watch = await cluster.cache.watch(CONFIG_MAP)
     api_server.token = api_server.client_token = "second"
