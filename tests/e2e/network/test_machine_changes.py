@@ -95,8 +95,7 @@ def test_peer_changes_its_address_and_is_reinstalled(cluster: Cluster, tmp_path:
     assert providers[retired]["reserved"]["memory_bytes"] == 0
     assert [retired, "peer", "revoked"] in [line.split()[:3] for line in m1.ok("providers", "ls").out.splitlines()]
 
-    until(lambda: m1.api("GET", "/api/v1/apps/depot").json()["status"] == "degraded", "the failover has ended")
-    status = " ".join(m1.cli("status", "depot").out.split())
+    status = until(lambda: read_degraded_status(m1), "the failover has ended")
     assert f"store waits, because revoked provider {retired} has its volume" in status
     assert f"only waits, because revoked provider {retired} may still run" in status
     assert "run `iarnet deploy depot --no-fetch --force`" in status
@@ -124,6 +123,12 @@ def change_address(node: ClusterNode) -> str:
 
 def list_providers(node: ClusterNode) -> dict[str, Any]:
     return {state["info"]["id"]: state for state in node.api("GET", "/api/v1/providers").json()["providers"]}
+
+
+def read_degraded_status(node: ClusterNode) -> str:
+    """Return the output of `iarnet status` if it says degraded. Another automatic change may start at any time."""
+    status = " ".join(node.cli("status", "depot").out.split())
+    return status if status.startswith("depot degraded") else ""
 
 
 def run_in(node: ClusterNode, name: str, script: str) -> str:
