@@ -1,10 +1,11 @@
 """JSON encoding of the arguments, results and errors of provider methods. Both directions are untrusted."""
 
 import re
+import time
 from functools import cache
 from typing import Any
 
-from pydantic import JsonValue, TypeAdapter, ValidationError
+from pydantic import JsonValue, NonNegativeFloat, TypeAdapter, ValidationError
 from pydantic_core import from_json, to_json
 
 from iarnet.errors import (
@@ -62,6 +63,8 @@ class _Failure(Value):
     component: str = ""
     log: tuple[str, ...] = ()
     observed: dict[str, str] = {}
+    since_answer_s: NonNegativeFloat | None = None
+    """Age of `ProviderUnavailable.answered_at`, which is a reading of the owner's clock."""
 
 
 def decode_arguments(kind: type[Arguments], payload: bytes) -> Arguments:
@@ -91,7 +94,10 @@ def encode_result(result: object) -> bytes:
 
 def encode_error(error: IarnetError) -> bytes:
     """Return the reply that carries an error with all its details."""
-    return to_json({"error": error.details()})
+    details = error.details()
+    if isinstance(error, ProviderUnavailable) and error.answered_at:
+        details["since_answer_s"] = time.monotonic() - error.answered_at
+    return to_json({"error": details})
 
 
 def decode_reply(kind: Any, reply: bytes, provider_id: str, *, verbatim: bool = False) -> Any:
@@ -112,7 +118,10 @@ def decode_reply(kind: Any, reply: bytes, provider_id: str, *, verbatim: bool = 
     except ValueError as error:
         raise invalid_reply_error(provider_id, _describe_problem(error)) from None
     details = failure.model_dump() | {"log": failure.log[-_MAX_LOG_LINES:]}
-    raise translate_error(error_from_details(details), provider_id)
+    reported = translate_error(error_from_details(details), provider_id)
+    if isinstance(reported, ProviderUnavailable) and failure.since_answer_s is not None:
+        reported.answered_at = time.monotonic() - failure.since_answer_s
+    raise reported
 
 
 def validate_result(kind: Any, document: JsonValue, *, verbatim: bool = False) -> Any:

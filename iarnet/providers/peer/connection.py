@@ -112,7 +112,7 @@ class PeerConnection:
     def _note_return(self, error: IarnetError) -> IarnetError:
         """Tell the caller when the previous outage ended, so that brief ones do not add up to a failure."""
         if isinstance(error, ProviderUnavailable):
-            error.answered_at = self._returned_at
+            error.answered_at = max(error.answered_at, self._returned_at)
         return error
 
     def _unavailable_error(self) -> IarnetError:

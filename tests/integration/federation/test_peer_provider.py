@@ -2,8 +2,9 @@
 
 import asyncio
 import json
+import time
 from collections.abc import AsyncIterator
-from typing import Any
+from typing import Any, NoReturn
 
 import pytest
 
@@ -203,6 +204,31 @@ async def test_error_tells_a_new_outage_from_a_lasting_one(pair: PeerPair) -> No
     provider.connection.set_problem("")
     await pair.lender.stop()
     assert await fail() > first
+
+
+async def test_error_tells_when_the_owner_last_reached_its_provider(pair: PeerPair) -> None:
+    answered_at = 0.0
+
+    class Unreachable(MemoryProvider):
+        async def inspect(self, name: str) -> NoReturn:
+            error = ProviderUnavailable("The API server is unreachable.")
+            error.answered_at = answered_at
+            raise error
+
+    provider = pair.lend("scoped", lambda: Unreachable(owner="scoped"))
+
+    async def fail() -> float:
+        with pytest.raises(ProviderUnavailable, match="API server") as raised:
+            await provider.inspect(NAME)
+        return raised.value.answered_at
+
+    assert await fail() == 0
+    answered_at = time.monotonic()
+    assert answered_at <= await fail() <= time.monotonic()
+
+    # The outage lasts, so the last answer is older than the previous failure.
+    answered_at, failed_at = answered_at - TIMEOUT_S, time.monotonic()
+    assert await fail() < failed_at
 
 
 async def test_calls_wait_for_a_peer_that_is_being_upgraded(pair: PeerPair) -> None:
