@@ -43,6 +43,8 @@ _PEER_LEASES = """
     SELECT json_extract(lease, '$.app'), 'lease ' || id || ' on the peer' FROM peer_leases
     WHERE NOT json_extract(lease, '$.is_cleaned_up')
 """
+# The default of 32 refuses an update of the largest component, whose old and new replicas run side by side.
+_PEER_INSTANCES = 100
 _KINDS = "deployments,replicasets,pods,services,secrets,configmaps,poddisruptionbudgets,networkpolicies"
 
 
@@ -77,6 +79,7 @@ def mixed_providers_environment(directory: Path) -> Iterator[MixedProvidersEnvir
     with ExitStack() as stack:
         cluster = stack.enter_context(run_private_cluster(directory / "kubernetes"))
         network = stack.enter_context(create_mixed_network(cluster, directory))
+        network.peer.extra["IARNET_SHARING__INSTANCES"] = str(_PEER_INSTANCES)
         network.join_peer()
         nodes = {"controller": network.controller, "peer": network.peer}
         engines = [stack.enter_context(closing(docker.APIClient(node.engine.url))) for node in nodes.values()]
