@@ -3,12 +3,14 @@
 The namespaces have no names. They disappear with their last process, also after a killed run.
 """
 
+import asyncio
 import ctypes
 import os
 import signal
 import subprocess
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 
@@ -198,3 +200,6 @@ def _restore_namespace() -> Iterator[None]:
         finally:
             if os.fstat(original.fileno()).st_ino != os.stat(_OWN_NAMESPACE).st_ino:
                 enter_namespace(f"/proc/self/fd/{original.fileno()}")
+                # A thread that the event loop started meanwhile would run later calls in the other namespace.
+                with suppress(RuntimeError):
+                    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(thread_name_prefix="asyncio"))

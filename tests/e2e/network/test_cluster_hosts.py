@@ -1,5 +1,7 @@
 """Hosts with their own Docker engines: a power loss, and cleanup after a killed run."""
 
+import asyncio
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -33,6 +35,18 @@ with contextlib.ExitStack() as stack:
     print(engine.directory, flush=True)
     sys.stdin.read()
 """
+
+
+def test_no_thread_of_the_event_loop_stays_on_a_host() -> None:
+    async def visit_host() -> tuple[str, str]:
+        with internet.add_host().enter():
+            during = await asyncio.to_thread(os.readlink, "/proc/thread-self/ns/net")
+        return during, await asyncio.to_thread(os.readlink, "/proc/thread-self/ns/net")
+
+    with create_internet() as internet, asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+        during, after = runner.run(visit_host())
+
+    assert during != after == os.readlink("/proc/thread-self/ns/net")
 
 
 def test_application_returns_after_a_power_loss(tmp_path: Path) -> None:
