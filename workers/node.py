@@ -132,7 +132,7 @@ async def run_node(
     """Run a process of a node for the duration of the block, and shut it down cleanly.
 
     The caller must hold the data directory lock and have resolved the mode and role in `settings`. `extra_providers`
-    are attached in addition to the detected and registered ones.
+    are attached in addition to the detected and registered ones. Cancellation during the start undoes its steps.
     """
     async with AsyncExitStack() as stack:
         process = await open_process_adapters(stack, settings, role, environment, utc_now)
@@ -153,6 +153,8 @@ async def run_node(
                 log.info("stopping")
         finally:
             process.leadership.stop()
+            if not ready.done():
+                life.cancel()
             await life
 
 
@@ -164,23 +166,39 @@ def utc_now() -> datetime:
 async def _run_until_signal(settings: Settings, role: ProcessRole, environment: NodeEnvironment) -> None:
     logging.configure_logging(settings.logging)
     log_forwarding.forward_temporal_core_logs()
-    stop_requested = asyncio.Event()
+    stop_requested, start = asyncio.Event(), asyncio.current_task()
+
+    def request_stop() -> None:
+        if start and not stop_requested.is_set():
+            log.info("stopping before the start has finished")
+            start.cancel()
+        stop_requested.set()
+
     for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop_requested.set)
-    async with run_node(settings, role, environment=environment) as node:
-        if node.url:
-            url = settings.get_public_url(port := urlsplit(node.url).port or 0) or node.url
-            print(f"IARNet is up.  Web console:  {describe_console_link(url, node.token)}")
-            print(f"               Listening on: {settings.api_address._replace(port=port)}")
-            print(f"               API and docs: {format_docs_url(url, node.token)}", flush=True)
-        else:
-            print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
-        if node.url and settings.temporal.has_ui:
-            print("               Temporal:     `iarnet node temporal ui` opens its web UI", flush=True)
-        if node.url and (exposure := describe_exposure(settings)):
-            print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr, flush=True)
-        node.life.add_done_callback(lambda _: stop_requested.set())
-        await stop_requested.wait()
+        asyncio.get_running_loop().add_signal_handler(number, request_stop)
+    try:
+        async with run_node(settings, role, environment=environment) as node:
+            start = None
+            _print_addresses(settings, node)
+            node.life.add_done_callback(lambda _: stop_requested.set())
+            await stop_requested.wait()
+    except asyncio.CancelledError:
+        if not (start and stop_requested.is_set()):
+            raise
+
+
+def _print_addresses(settings: Settings, node: RunningNode) -> None:
+    if not node.url:
+        print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
+        return
+    url = settings.get_public_url(port := urlsplit(node.url).port or 0) or node.url
+    print(f"IARNet is up.  Web console:  {describe_console_link(url, node.token)}")
+    print(f"               Listening on: {settings.api_address._replace(port=port)}")
+    print(f"               API and docs: {format_docs_url(url, node.token)}", flush=True)
+    if settings.temporal.has_ui:
+        print("               Temporal:     `iarnet node temporal ui` opens its web UI", flush=True)
+    if exposure := describe_exposure(settings):
+        print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr, flush=True)
 
 
 async def _lead_or_follow(

@@ -58,7 +58,11 @@ async def connect_temporal(
     if settings.temporal.address:
         yield await connect(settings.temporal.address, None)
         return
-    server = await embedded_server.start_temporal_server(settings)
+    try:
+        server = await embedded_server.start_temporal_server(settings)
+    except asyncio.CancelledError:
+        await embedded_server.stop_temporal_server(settings.data_dir)
+        raise
     supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(server, settings))
     try:
         with embedded_server.open_temporal_sockets(settings.data_dir) as sockets:

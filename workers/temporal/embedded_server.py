@@ -58,6 +58,7 @@ DYNAMIC_CONFIG = (
     "frontend.enableUpdateWorkflowExecution=true",
 )
 _READY_TIMEOUT_S = 30.0
+_PROBE_TIMEOUT_S = 10.0  # the SDK can wait forever for a connection that the relay has closed or never answers
 _STOP_TIMEOUT_S = 10.0
 _PORT_RACE_RETRIES = 2
 _MAX_SOCKET_PATH_BYTES = 103  # on macOS; Linux allows 107
@@ -266,17 +267,20 @@ async def _wait_until_ready(pid: int, settings: Settings) -> EmbeddedTemporalSer
     with open_temporal_sockets(settings.data_dir) as sockets, suppress(psutil.NoSuchProcess):
         process = psutil.Process(pid)
         while _is_alive(process):
-            with suppress(RPCError, RuntimeError):
-                client = await Client.connect(
-                    PROXIED_ADDRESS, namespace=settings.temporal.namespace, http_connect_proxy_config=sockets.proxy
-                )
-                await client.count_workflows()
+            with suppress(RPCError, RuntimeError, TimeoutError):
+                async with asyncio.timeout(_PROBE_TIMEOUT_S):
+                    await _probe(sockets, settings.temporal.namespace)
                 if server := _find_relay(process):
                     return server
             if asyncio.get_running_loop().time() > deadline:
                 raise _start_error(f"did not respond within {_READY_TIMEOUT_S:g} s", log)
             await asyncio.sleep(0.05)
     raise _start_error("exited", log)
+
+
+async def _probe(sockets: TemporalSockets, namespace: str) -> None:
+    client = await Client.connect(PROXIED_ADDRESS, namespace=namespace, http_connect_proxy_config=sockets.proxy)
+    await client.count_workflows()
 
 
 def _find_relay(process: psutil.Process) -> EmbeddedTemporalServer | None:
