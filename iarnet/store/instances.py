@@ -1,6 +1,6 @@
 """SQL storage of instances: the intended spec and the last state reported by the provider."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from datetime import datetime
 from typing import Any
 
@@ -27,6 +27,7 @@ _STATES = _ALL.with_only_columns(
     case((instances.c.instance.is_(None), instances.c.spec)).label("spec"),
 )
 _BY_NAMES = _STATES.where(instances.c.name.in_(bindparam("names")))
+_SPECS = _ALL.with_only_columns(instances.c.spec)
 _NEWEST_SPEC = select(instances.c.spec).order_by(instances.c.epoch.desc(), instances.c.intended_at.desc()).limit(1)
 
 # Locks the app's row, so that no newer change can start between the epoch check and the write.
@@ -73,6 +74,12 @@ class SqlInstanceRepository:
     async def get_spec(self, name: str) -> InstanceSpec | None:
         """Read the spec with the highest epoch, on any provider."""
         return await self._database.read(lambda connection: select_rows(connection, _NEWEST_SPEC, name=name).scalar())
+
+    async def list_specs(self, app: str, provider_id: str) -> Sequence[InstanceSpec]:
+        """Read the specs in one statement."""
+        return await self._database.read(
+            lambda connection: select_rows(connection, _SPECS, app=app, provider_id=provider_id).scalars().all()
+        )
 
     async def record(self, instance: Instance) -> None:
         """Update an existing row with the reported state, if that is newer."""

@@ -72,6 +72,13 @@ StoreCertificate = Callable[[str, str, str], Awaitable[None]]
 log = structlog.get_logger(__name__)
 
 
+class _AppLock(asyncio.Lock):
+    """Serializes the changes of an app's objects, and numbers the passes that apply them."""
+
+    started = 0
+    succeeded = 0
+
+
 class KubernetesGateway:
     """A `Gateway` that derives a cluster's traffic objects from the stored services, instances and domains.
 
@@ -106,7 +113,7 @@ class KubernetesGateway:
         self._secrets = secrets
         self._load_balancer_timeout_s = load_balancer_timeout_s
         self._provider_id = cluster.provider_id
-        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._locks: WeakValueDictionary[str, _AppLock] = WeakValueDictionary()
         self._leaving: dict[str, set[str]] = {}
         self._errors: dict[str, dict[str, str]] = {}
         self._domain_errors: dict[str, dict[str, str]] = {}
@@ -122,7 +129,7 @@ class KubernetesGateway:
         if provider_id != self._provider_id:
             return
         self._can_read_nodes = True
-        async with self._locks.setdefault(app, asyncio.Lock()):
+        async with self._lock(app):
             before = await self._list_services(app)
             endpoints = await self._store.traffic.list_endpoints(app, provider_id)
             known = {service.component: service.address for service in before}
@@ -147,7 +154,7 @@ class KubernetesGateway:
             return
         with self._translate_errors():
             await admit_pods(self._cluster, instance.name)
-        async with self._locks.setdefault(instance.app, asyncio.Lock()):
+        async with self._lock(instance.app):
             self._leaving.get(instance.app, set()).discard(instance.name)
             if any(service.component == instance.component for service in await self._list_services(instance.app)):
                 fields = instance.model_dump(include={"app", "component", "provider_id", "revision"})
@@ -221,8 +228,7 @@ class KubernetesGateway:
 
     async def apply(self, app: str) -> None:
         """Make an app's objects match the store and `select_backends`. This costs no request if they already do."""
-        async with self._locks.setdefault(app, asyncio.Lock()):
-            await self._apply(app)
+        await self._catch_up(app)
 
     async def read_pod_traffic(self, app: str) -> PodTraffic:
         """Read an app's configuration from the store, with the components that need its gateway pods as a proxy."""
@@ -278,12 +284,24 @@ class KubernetesGateway:
                 where=self._provider_id,
                 hint=GATEWAY_POD_HINT,
             )
-        async with self._locks.setdefault(app, asyncio.Lock()):
+        for refusal in await self._catch_up(app):
+            raise refusal
+
+    async def _catch_up(self, app: str) -> list[GatewayRefused]:
+        """Apply an app, and return the new refusals of its domains.
+
+        Each replica of a change asks for this, so a pass that has begun after the call serves all who wait.
+        """
+        lock = self._lock(app)
+        started = lock.started
+        async with lock:
+            if lock.succeeded > started:
+                return []
             known = self._domain_errors.get(app, {})
-            refusals = await self._apply(app)
-        for host, refusal in refusals.items():
-            if not known.get(host):
-                raise refusal
+            return [refusal for host, refusal in (await self._apply(app)).items() if not known.get(host)]
+
+    def _lock(self, app: str) -> _AppLock:
+        return self._locks.setdefault(app, _AppLock())
 
     async def _refresh_all(self) -> None:
         if (version := await self._store.traffic.get_version()) != self._version:
@@ -298,6 +316,8 @@ class KubernetesGateway:
     async def _apply(self, app: str, *, await_load_balancers: bool = False) -> dict[str, GatewayRefused]:
         """Apply an app while its lock is held, and return the refusals that affect only a domain, by host."""
         self._is_used.set()
+        lock = self._lock(app)
+        lock.started += 1
         services = await self._list_services(app)
         try:
             with self._translate_errors():
@@ -310,6 +330,7 @@ class KubernetesGateway:
             self._errors[app] = {service.name: f"{error.message} {error.hint}" for service in services[:1]}
             raise
         self._errors.pop(app, None)
+        lock.succeeded = lock.started
         return refusals
 
     async def _apply_objects(
@@ -488,12 +509,12 @@ class KubernetesGateway:
     async def _list_services(self, app: str) -> list[Service]:
         return await self._store.traffic.list_services(app, self._provider_id)
 
-    async def _list_specs(self, app: str) -> list[InstanceSpec]:
+    async def _list_specs(self, app: str) -> Sequence[InstanceSpec]:
         """Return the specs of the app's instances, and forget the leaving instances that are gone."""
-        names = [row.name for row in await self._store.instances.list(app, self._provider_id)]
-        if leaving := self._leaving.pop(app, set()).intersection(names):
+        specs = await self._store.instances.list_specs(app, self._provider_id)
+        if leaving := self._leaving.pop(app, set()).intersection(spec.name for spec in specs):
             self._leaving[app] = leaving
-        return [spec for spec in await asyncio.gather(*map(self._store.instances.get_spec, names)) if spec]
+        return specs
 
     async def _list_apps(self) -> set[str]:
         services = await self._store.traffic.list_services(provider_id=self._provider_id)

@@ -31,6 +31,10 @@ class InstanceRepository(Protocol):
         """Return the most recently intended spec of an instance, or None."""
         ...
 
+    async def list_specs(self, app: str, provider_id: str) -> Sequence[InstanceSpec]:
+        """Return the specs of an app's instances on a provider, sorted by name."""
+        ...
+
     async def record(self, instance: Instance) -> None:
         """Store an instance's observed state, unless it is from an older epoch or an earlier start.
 

@@ -149,6 +149,8 @@ async def test_migrating_instance_exists_on_two_providers(store: SqlStore, clock
         ("cloud", "pending"),
     ]
     assert await store.instances.get_spec(NAME) == spec(image="new")
+    assert await store.instances.list_specs(spec().app, "box") == [spec()]
+    assert await store.instances.list_specs("other", "box") == []
     await store.instances.delete(NAME, "box")
     assert [i.provider_id for i in await store.instances.list()] == ["cloud"]
     await store.instances.delete(NAME)

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
+from sqlalchemy import Engine, event
 
 from iarnet.errors import GatewayRefused, ProviderRefused
 from iarnet.models.app_traffic import AppMesh
@@ -31,6 +32,7 @@ from iarnet.providers.kubernetes.traffic_manifests import Backend
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.cluster import ClusterGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
+from tests.contract.store.builders import spec as build_spec
 from tests.contract.store.test_firewall import build_rule
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
@@ -341,6 +343,50 @@ async def test_a_service_keeps_its_address_when_its_backend_changes(rig: Rig) ->
     (spec,) = (each["spec"] for each in await rig.list(kinds.SERVICE))
     assert (spec["clusterIP"], spec["selector"]) == (stored.address, {"role": "proxy"})
     assert spec["ports"][0]["targetPort"] == 15000
+
+
+async def test_waiting_callers_share_a_pass_that_begins_after_their_calls(rig: Rig) -> None:
+    (stored,) = await rig.serve({"component": "db"})
+    app, selector, has_read, may_continue = rig.harness.app, {"role": "old"}, asyncio.Event(), asyncio.Event()
+    read: list[str] = []
+
+    async def select_backends(app: str) -> dict[str, Backend]:
+        backend = Backend(dict(selector), {stored.name: 15000})
+        read.append(selector["role"])
+        has_read.set()
+        await may_continue.wait()
+        return {"db": backend}
+
+    rig.gateway.select_backends = select_backends
+    first = asyncio.create_task(rig.gateway.apply(app))
+    await has_read.wait()
+    selector["role"] = "new"
+    waiting = [asyncio.create_task(rig.gateway.apply(app)) for _ in range(20)]
+    may_continue.set()
+    await asyncio.gather(first, *waiting)
+    assert read == ["old", "new"]
+    assert [each["spec"]["selector"] for each in await rig.list(kinds.SERVICE)] == [{"role": "new"}]
+
+
+async def test_the_statements_of_a_pass_do_not_grow_with_the_replicas(rig: Rig) -> None:
+    app, statements, counts = rig.harness.app, [], []
+
+    def record(statement: str, **_: Any) -> None:
+        statements.append(statement)
+
+    await rig.serve({"component": "web"})
+    for replicas in (range(2), range(2, 20)):
+        for replica in replicas:
+            intent = build_spec(app=app, name=f"iarnet-{app}-web-r1-{replica}", replica=replica, ports=())
+            await rig.store.instances.record_intent(intent, rig.harness.provider.info.id)
+        statements.clear()
+        event.listen(Engine, "before_cursor_execute", record, named=True)
+        try:
+            await rig.gateway.apply(app)
+        finally:
+            event.remove(Engine, "before_cursor_execute", record)
+        counts.append(len(statements))
+    assert 0 < counts[1] <= counts[0]
 
 
 async def test_a_broken_gateway_pod_is_reported_with_the_reason(rig: Rig) -> None:
