@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from textwrap import fill
 
 from tools.chaos.runner import ChaosResult
+from tools.chaos.workload import CHANGE_TIMEOUT_S
 
 _WIDTH = 118
 _METHOD = (
@@ -70,7 +71,7 @@ def _column(outcome: ChaosResult) -> dict[str, str]:
         else f"{len(outcome.recoveries)} of {outcome.requested_faults}: **unfinished**",
         "changes accepted": f"{len(outcome.changes)}: {', '.join(f'{n} {verb}' for verb, n in verbs)}",
         "changes cancelled": str(sum(change.status == "cancelled" for change in outcome.changes)),
-        "changes lost (accepted, never finished)": str(len(outcome.lost)),
+        f"changes lost (accepted, not finished within {CHANGE_TIMEOUT_S:g} s)": str(len(outcome.lost)),
         "changes failed": str(len(outcome.failed)),
         "duplicate instances of a replica": str(len(outcome.duplicates)),
         "orphaned resources": str(len(outcome.orphans)),
