@@ -6,17 +6,17 @@ BASE ?=
 IMAGE ?= iarnet:latest
 PREFIX ?= /usr/local
 PROVIDER ?= docker
-SHARD =
+GROUP =
 RUN = DOCKER_HOST="$$($(PYTHON) tools/setup/machine.py host)" .venv/bin/python -m
 QUICKSTART_docker = workers.process.quickstart
 QUICKSTART_kubernetes = tools.cluster.kubernetes
 
-$(if $(SHARD),$(if $(filter test-all,$(MAKECMDGOALS)),,$(error SHARD applies only to `make test-all`)))
+$(if $(GROUP),$(if $(filter journeys,$(MAKECMDGOALS)),,$(error GROUP applies only to `make journeys`)))
 
 .DEFAULT_GOAL := help
-.PHONY: help venv runtime machine machine-down check protos quick test journeys test-all durations bench chaos fuzz up down cluster cluster-down clean
+.PHONY: help venv runtime machine machine-down check protos bench chaos fuzz up down cluster cluster-down clean
 .PHONY: docs openapi web web-optional web-types sdk build docker-build release install
-.PHONY: api-check api-baseline
+.PHONY: api-check api-baseline test test-system journeys test-slow test-release durations
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -71,20 +71,23 @@ api-check: ## find breaking changes in the OpenAPI document and the protos (BASE
 api-baseline: ## make the current API the baseline of api-check
 	@$(PYTHON) tools/setup/api_compatibility.py baseline
 
-quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
-	@$(PYTHON) tools/setup/verify.py quick $(ARGS)
-
-test: ## set up, lint, and run all tests except the journeys and those marked slow
+test: ## run the linters, and the tests that need only Python and Node.js (ARGS="-k word")
 	@$(PYTHON) tools/setup/verify.py test $(ARGS)
 
-journeys: ## follow users across features, from a goal to its result (CI runs this after `make test`)
-	@$(PYTHON) tools/setup/verify.py journeys $(ARGS)
+test-system: ## test the main paths on Docker, PostgreSQL and Chromium (needs root)
+	@$(PYTHON) tools/setup/verify.py system $(ARGS)
 
-test-all: ## both, and the slow tests; SHARD=3/10 runs one part
-	@$(PYTHON) tools/setup/verify.py test-all $(if $(SHARD),"--shard=$(SHARD)") $(ARGS)
+journeys: ## follow users across features: the core group and one other, or GROUP=name or GROUP=all (needs root)
+	@$(PYTHON) tools/setup/verify.py journeys "--group=$(GROUP)" $(ARGS)
 
-durations: ## balance the shards with the times that their last runs left in build/durations
-	@$(PYTHON) tools/setup/shards.py
+test-slow: ## test each remaining fault once on real parts; ARGS=data selects a domain (needs root)
+	@$(PYTHON) tools/setup/verify.py slow $(ARGS)
+
+test-release: ## test packaging, third-party programs and repetitions, and run all journeys (needs root)
+	@$(PYTHON) tools/setup/verify.py release $(ARGS)
+
+durations: venv ## copy the times that the last runs measured to tests/durations.json
+	@.venv/bin/python -m pytest --quiet --update-durations
 
 bench: venv machine ## run the benchmarks (ARGS="throughput")
 	@.venv/bin/python -m tools.bench $(ARGS)

@@ -19,7 +19,6 @@ from tests.support.console.browser import (
     run_setup,
 )
 from tests.support.node.harness import NodeProcess, run_node, until
-from tests.support.providers.docker_engine import engine_url
 
 SCREENSHOT_VARIANTS = (
     ("light", "en", DESKTOP),
@@ -28,11 +27,6 @@ SCREENSHOT_VARIANTS = (
     ("dark", "zh", PHONE),
     ("light", "en", PHONE),
 )
-
-
-@pytest.fixture(scope="session")
-def docker_url() -> str:
-    return engine_url()
 
 
 @pytest.fixture(scope="session")

@@ -18,8 +18,6 @@ from tests.support.node.tasks import describe_script, wait_for_end
 from tests.support.providers.devices import configure_devices, create_device
 from tests.support.users import PASSWORD, add_user_over_http, bearer
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 APP = "access-board"
 OpenPage = Callable[..., Page]
 

@@ -79,6 +79,7 @@ def wait_for_content(page: Page, language: str) -> None:
     expect(page.locator("[data-loading]")).to_have_count(0)
 
 
+@pytest.mark.main_path
 def test_markup_stays_text(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     import_app(node, "markup-card", application(tmp_path / "app", worker("idle")), title=MARKUP)
     event = AppEvent(time=datetime.now(UTC), app="markup-card", kind="instance.restarted", message=f"Said {MARKUP}")
@@ -103,7 +104,6 @@ def test_markup_stays_text(node: NodeProcess, page: Page, tmp_path: Path) -> Non
     assert_accessible(page)
 
 
-@pytest.mark.slow
 def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
     app = "storefront"
     parts = (server(needs="[ledger]"), worker("ledger", volumes='["data:/data"]'))
@@ -165,7 +165,6 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     assert node.api("GET", f"/api/v1/volumes?app={app}").json()["volumes"] == []
 
 
-@pytest.mark.slow
 def test_domains_and_failure_banner(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
     app = "handbook"
     source = application(tmp_path / "app", server())
@@ -197,7 +196,6 @@ def test_domains_and_failure_banner(node: NodeProcess, page: Page, tmp_path: Pat
     expect(page).to_have_url(re.compile(rf"/deployments/{app}\.\d+$"))
 
 
-@pytest.mark.slow
 def test_bulk_actions_report_each_result(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
     import_app(node, "batch-mailer", application(tmp_path / "mailer", worker("send")), description="Sends receipts")
     import_app(node, "batch-broken", application(tmp_path / "broken", server(command="sh -c 'exit 3'")))
@@ -229,7 +227,6 @@ def test_bulk_actions_report_each_result(node: NodeProcess, page: Page, tmp_path
     assert node.api("GET", "/api/v1/apps?search=batch-").json()["total"] == 0
 
 
-@pytest.mark.slow
 def test_quick_import_continues_with_the_analysis(page: Page, tmp_path: Path) -> None:
     source = application(tmp_path / "quick-import", worker("thumbnails"))
     page.goto("/ui/apps")
@@ -240,7 +237,6 @@ def test_quick_import_continues_with_the_analysis(page: Page, tmp_path: Path) ->
     expect(page.get_by_text("thumbnails").first).to_be_visible()
 
 
-@pytest.mark.slow
 def test_thousand_applications_load_as_they_scroll(own_node: NodeProcess, open_page: Callable[..., Page]) -> None:
     async def create_apps(store: Store) -> None:
         for number in range(1000):

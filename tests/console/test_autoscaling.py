@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.console.test_apps import click
@@ -11,7 +10,6 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess
 
 
-@pytest.mark.slow
 def test_add_edit_and_remove_an_autoscaler(
     node: NodeProcess, page: Page, tmp_path: Path, browser_errors: BrowserErrors
 ) -> None:

@@ -4,7 +4,6 @@ import json
 import time
 from pathlib import Path
 
-import pytest
 from websockets.sync.client import connect
 
 from tests.support.node import busybox
@@ -13,7 +12,6 @@ from tests.support.node.harness import NodeProcess
 APP = "announced"
 
 
-@pytest.mark.slow
 def test_client_that_reads_only_when_notified_sees_the_result(node: NodeProcess, tmp_path: Path) -> None:
     source = busybox.application(tmp_path / APP, busybox.worker("idle"))
     url = f"{node.url.replace('http', 'ws', 1)}/api/v1/changes?app={APP}&events=true"

@@ -46,6 +46,7 @@ def save_changes(page: Page, message: str) -> None:
     page.keyboard.press("Enter")
 
 
+@pytest.mark.main_path
 def test_keyboard_browsing_keeps_markup_inert(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     node.ok("apps", "import", create_site(tmp_path / "code-markup").url)
     page.goto("/ui/apps/code-markup/code")
@@ -74,7 +75,6 @@ def test_keyboard_browsing_keeps_markup_inert(node: NodeProcess, page: Page, tmp
     expect(get_text(page)).not_to_contain_text("more")
 
 
-@pytest.mark.slow
 def test_fast_typing_is_saved_in_order(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     node.ok("apps", "import", create_site(tmp_path / "code-typing").url)
     page.goto("/ui/apps/code-typing/code?path=Dockerfile")
@@ -89,7 +89,6 @@ def test_fast_typing_is_saved_in_order(node: NodeProcess, page: Page, tmp_path: 
     )
 
 
-@pytest.mark.slow
 def test_actions_that_ignore_or_delete_edits_say_so(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     node.ok("apps", "import", create_site(tmp_path / "code-ignored").url)
     (tmp_path / "note").write_text("note\n")
@@ -103,7 +102,6 @@ def test_actions_that_ignore_or_delete_edits_say_so(node: NodeProcess, page: Pag
     expect(page.get_by_role("dialog")).to_contain_text("saved code edits are removed")
 
 
-@pytest.mark.slow
 def test_an_edit_is_deployed_compared_and_exported(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     upstream = create_site(tmp_path / "code-site")
     node.ok("deploy", upstream.url)
@@ -145,7 +143,6 @@ def test_an_edit_is_deployed_compared_and_exported(node: NodeProcess, page: Page
     expect(page.get_by_role("dialog")).to_contain_text("Deploying the latest commit replaces them.")
 
 
-@pytest.mark.slow
 def test_unsaved_changes_survive_navigation_and_a_conflict(
     node: NodeProcess, page: Page, browser_errors: BrowserErrors, tmp_path: Path
 ) -> None:
@@ -175,7 +172,6 @@ def test_unsaved_changes_survive_navigation_and_a_conflict(
     )
 
 
-@pytest.mark.slow
 def test_a_huge_tree_is_bounded_and_searchable(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     upstream = create_site(tmp_path / "code-huge")
     for number in range(20_100):
@@ -191,7 +187,6 @@ def test_a_huge_tree_is_bounded_and_searchable(node: NodeProcess, page: Page, tm
     expect(page.get_by_role("treeitem")).to_have_text(["z20099"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("app", "query"), [("code-editor", "at=edits"), ("code-diff", "from=deployed&to=edits")])
 def test_highlighted_code_is_accessible_in_the_dark_and_in_chinese(
     node: NodeProcess,

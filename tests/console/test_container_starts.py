@@ -25,7 +25,6 @@ def browser(built_console: None) -> Iterator[Browser]:
         yield launched
 
 
-@pytest.mark.slow
 def test_pages_open_while_containers_start(
     node: NodeProcess, open_page: Callable[..., Page], browser_errors: BrowserErrors, tmp_path: Path
 ) -> None:

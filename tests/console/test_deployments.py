@@ -44,6 +44,7 @@ def wait_for_timeline(page: Page, language: str) -> None:
     expect(page.get_by_role("img", name=re.compile("Loading|加载中"))).to_have_count(0)
 
 
+@pytest.mark.main_path
 def test_failure_before_planning_is_shown_and_replays(page: Page, node: NodeProcess, tmp_path: Path) -> None:
     # The repository disappears after the import, because a failed first import discards the application.
     source = application(tmp_path / "absent", worker("queue"))
@@ -65,7 +66,6 @@ def test_failure_before_planning_is_shown_and_replays(page: Page, node: NodeProc
     expect_status(page, 2, "Failed")
 
 
-@pytest.mark.slow
 def test_change_without_deployment_shows_its_error(
     page: Page, node: NodeProcess, browser_errors: BrowserErrors
 ) -> None:
@@ -83,7 +83,6 @@ def test_change_without_deployment_shows_its_error(
     assert sum(started.json["runId"] in url and url.endswith("/events") for url in requests) == 1
 
 
-@pytest.mark.slow
 def test_broken_component_is_diagnosed_and_fixed(
     page: Page, node: NodeProcess, tmp_path: Path, take_screenshots: Callable[..., None]
 ) -> None:
@@ -149,7 +148,6 @@ def test_broken_component_is_diagnosed_and_fixed(
     expect(page.get_by_role("button", name="Retry")).to_have_count(0)
 
 
-@pytest.mark.slow
 def test_running_deployment_is_cancelled(page: Page, node: NodeProcess, tmp_path: Path) -> None:
     stuck = server("web", "sleep 1000000", health="{type: tcp, interval: 1s, start_period: 10m}")
     source = application(tmp_path / "source", stuck, worker("mail", needs="[web]"))
@@ -166,7 +164,6 @@ def test_running_deployment_is_cancelled(page: Page, node: NodeProcess, tmp_path
     assert node.instances("runs-cancelled") == {}
 
 
-@pytest.mark.slow
 def test_written_files_are_confirmed_and_kept_in_a_volume(page: Page, node: NodeProcess, tmp_path: Path) -> None:
     app = "runs-files"
     node.ok("deploy", application(tmp_path / "files", worker("main")).url, "--name", app)

@@ -12,8 +12,6 @@ from tests.support.node.busybox import application, server
 from tests.support.node.harness import NodeProcess, run_node
 from tests.support.ports import find_free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

@@ -16,7 +16,7 @@ from tests.support.node.temporal_cli import Workstation
 from tests.support.node.topology import Topology, run_processes, run_topology, run_ui_server
 from tests.support.ports import find_free_port
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 
 
 @pytest.fixture(scope="module")

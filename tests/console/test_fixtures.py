@@ -10,7 +10,6 @@ from tests.support.console.browser import BrowserErrors, assert_accessible, laun
 from tests.support.node.harness import NodeProcess, until
 
 
-@pytest.mark.slow
 def test_detects_errors_and_releases_the_event_loop(built_console: None, node: NodeProcess) -> None:
     errors = BrowserErrors()
     with launch_chromium() as browser:

@@ -27,8 +27,6 @@ from tests.support.ports import find_free_address
 from tests.support.providers.cloud import CREDENTIAL, KEY_ID, REGION, SECRET_KEY, get_pool, run_ec2
 from tests.support.providers.devices import configure_devices, create_device
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 OpenPage = Callable[..., Page]
 Inspect = Callable[[Page, str, str], None]
 

@@ -12,6 +12,7 @@ from tests.support.console.browser import BrowserErrors, assert_accessible
 from tests.support.node.harness import NodeProcess
 
 
+@pytest.mark.main_path
 def test_overview_refreshes_the_host_and_leads_to_its_page(
     node: NodeProcess, page: Page, take_screenshots: Callable[..., None]
 ) -> None:
@@ -30,7 +31,6 @@ def test_overview_refreshes_the_host_and_leads_to_its_page(
     take_screenshots("host", "/ui/host", lambda page, _: expect(page.locator("canvas")).to_have_count(4))
 
 
-@pytest.mark.slow
 def test_node_log_follows_filters_and_continues_after_a_restart(
     own_node: NodeProcess,
     open_page: Callable[..., Page],

@@ -38,6 +38,7 @@ def deploy(page: Page, node: NodeProcess, app: str) -> None:
     assert outcome["status"] == "succeeded", outcome["failure"]
 
 
+@pytest.mark.main_path
 def test_bad_url_is_explained_and_creates_nothing(
     page: Page, node: NodeProcess, browser_errors: BrowserErrors, tmp_path: Path
 ) -> None:
@@ -58,7 +59,6 @@ def test_bad_url_is_explained_and_creates_nothing(
     until(lambda: node.api("GET", "/api/v1/apps/no-such").status_code == 404, "the failed import is deleted")
 
 
-@pytest.mark.slow
 def test_corrections_and_missing_variables_survive_a_reload_and_are_deployed(
     page: Page,
     node: NodeProcess,
@@ -109,7 +109,6 @@ def test_corrections_and_missing_variables_survive_a_reload_and_are_deployed(
     assert httpx.get(node.address("greeter")).text == "hello hunter2\n"
 
 
-@pytest.mark.slow
 def test_failed_deployment_asks_for_all_variables_and_continues(
     page: Page, node: NodeProcess, tmp_path: Path
 ) -> None:
@@ -128,7 +127,6 @@ def test_failed_deployment_asks_for_all_variables_and_continues(
     assert "hunter2" not in node.api("GET", "/api/v1/apps/asking/settings").text
 
 
-@pytest.mark.slow
 def test_compose_variable_is_requested_and_the_abandoned_import_is_discarded(
     page: Page, node: NodeProcess, tmp_path: Path
 ) -> None:
@@ -159,7 +157,6 @@ def test_compose_variable_is_requested_and_the_abandoned_import_is_discarded(
     assert node.api("GET", "/api/v1/apps/abandoned").status_code == 404
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_url_becomes_a_running_shop(
     page: Page, node: NodeProcess, tmp_path: Path, take_screenshots: Callable[..., None]
@@ -197,7 +194,6 @@ def test_url_becomes_a_running_shop(
     node.ok("apps", "rm", "web-shop", "--yes", "--delete-data")
 
 
-@pytest.mark.slow
 def test_image_and_pasted_compose_file_run(page: Page, node: NodeProcess) -> None:
     compose = "services: {web: {image: 'nginx:stable', ports: ['80']}}"
     for source, text, app in (("Image", "nginx:stable", "nginx"), ("Compose file", compose, "pasted")):

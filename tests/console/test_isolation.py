@@ -12,8 +12,6 @@ from tests.support.node import busybox
 from tests.support.node.harness import HTTP, NodeProcess, until
 from tests.support.users import add_user_over_http
 
-pytestmark = pytest.mark.slow
-
 APP = "hostile-page"
 READ_STORAGE = "JSON.stringify([{...localStorage}, {...sessionStorage}, document.cookie, document.referrer, name])"
 

@@ -2,14 +2,11 @@
 
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.console.browser import Inspect
 from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import repository
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 ALMANAC = """
 components:

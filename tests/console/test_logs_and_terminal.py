@@ -11,7 +11,6 @@ from tests.support.console.browser import BrowserErrors, assert_accessible
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, until
 
-pytestmark = pytest.mark.slow
 APP = "runs-output"
 STDOUT, STDERR = "/proc/1/fd/1", "/proc/1/fd/2"
 HOSTILE_ESCAPES = r"\033]8;;http://evil.invalid\033\\link\033]8;;\033\\ \033]52;c;ZXZpbA==\007\033]0;title\007"

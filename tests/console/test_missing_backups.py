@@ -13,8 +13,6 @@ from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, run_node
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

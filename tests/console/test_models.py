@@ -18,8 +18,6 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.users import add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 OpenPage = Callable[..., Page]
 CHAT = "/v1/chat/completions"
 PROMPT = "a confidential question"

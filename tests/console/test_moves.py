@@ -21,8 +21,6 @@ from tests.support.node.tasks import describe_script, submit, wait_for_output
 from tests.support.providers.docker_engine import IMAGE
 from tools.cluster.engines import create_engine, ensure_template
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 # The first instance ignores SIGTERM, which holds a move at the step `stopping` until the test kills it.
 SLOW_TO_STOP = json.dumps("""sh -c 'trap exit TERM; test -e /data/file || trap "" TERM; sleep 900 & wait'""")
 

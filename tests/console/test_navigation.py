@@ -12,8 +12,6 @@ from tests.support.console.browser import LAPTOP, PHONE, assert_accessible
 from tests.support.node.busybox import application, server
 from tests.support.node.harness import NodeProcess, run_node, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 APP = "navigated"
 PHONE_WINDOW: ViewportSize = {"width": PHONE, "height": 844}
 # A control is cut off if something else, or nothing, is at the middle of one of its edges.
@@ -42,6 +40,7 @@ def assert_navigation_fits(page: Page) -> None:
         expect(page.locator("html"), f"{page.url} fits {size}").to_have_js_property("scrollWidth", size["width"])
 
 
+@pytest.mark.main_path
 def test_application_shows_all_sections_and_tabs(open_page: Callable[..., Page], app_path: str) -> None:
     page = open_page(f"{app_path}/settings")
     expect(page.get_by_role("navigation", name="Application sections").get_by_role("link")).to_have_text(
@@ -50,7 +49,6 @@ def test_application_shows_all_sections_and_tabs(open_page: Callable[..., Page],
     assert_navigation_fits(page)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("language", ["en", "zh"])
 def test_no_navigation_overflows(
     own_node: NodeProcess, open_page: Callable[..., Page], tmp_path: Path, language: str
@@ -66,7 +64,6 @@ def test_no_navigation_overflows(
     assert {"/ui/host/log", "/ui/scheduling/groups", "/ui/volumes", f"/ui/apps/{APP}/terminal"} < visited
 
 
-@pytest.mark.slow
 def test_new_button_opens_each_form(page: Page) -> None:
     fields = {
         "Application": "Repository URL",
@@ -85,7 +82,6 @@ def test_new_button_opens_each_form(page: Page) -> None:
         expect(page.get_by_role("heading", level=1)).to_have_text("Overview")
 
 
-@pytest.mark.slow
 def test_palette_scrolls_to_a_part_of_a_tab(open_page: Callable[..., Page], app_path: str) -> None:
     page = open_page(app_path, width=PHONE)
     click(page, "Search")
@@ -94,7 +90,6 @@ def test_palette_scrolls_to_a_part_of_a_tab(open_page: Callable[..., Page], app_
     expect(page.get_by_text("No firewall rules")).to_be_in_viewport()
 
 
-@pytest.mark.slow
 def test_providers_of_one_machine_count_once(open_page: Callable[..., Page], docker_url: str, tmp_path: Path) -> None:
     def list_cores() -> list[float]:
         providers = node.api("GET", "/api/resources").json()["resources"]

@@ -13,8 +13,6 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.ports import find_free_address
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 _FAILURE_TIMEOUT_MS = 120_000
 
 

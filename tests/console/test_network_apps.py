@@ -3,15 +3,12 @@
 from collections.abc import Callable
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.console.browser import BrowserErrors, assert_accessible
 from tests.support.node.admin_pair import run_admin_pair
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import until
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def test_application_of_another_controller(

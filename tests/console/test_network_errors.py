@@ -11,7 +11,6 @@ from tests.support.console.browser import BrowserErrors
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess
 
-pytestmark = pytest.mark.slow
 APP = "interrupted"
 
 

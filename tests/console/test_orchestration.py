@@ -4,15 +4,12 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.support.console.browser import assert_accessible
 from tests.support.node.busybox import SERVE, application, server, worker
 from tests.support.node.harness import NodeProcess, until
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = pytest.mark.slow
 
 
 def get_node(page: Page, name: str) -> Locator:

@@ -3,14 +3,11 @@
 from pathlib import Path
 from uuid import uuid4
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.node.busybox import application, worker
 from tests.support.node.cpu_quota import limit_cpu
 from tests.support.node.harness import NodeProcess, until
-
-pytestmark = pytest.mark.slow
 
 
 def test_application_page_says_why_the_node_is_slow(page: Page, node: NodeProcess, tmp_path: Path) -> None:

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import urlsplit
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.console.browser import BrowserErrors, assert_accessible
@@ -13,7 +12,6 @@ from tests.support.node.busybox import application, server, worker
 from tests.support.node.harness import NodeProcess
 
 
-@pytest.mark.slow
 def test_overview_stays_live_across_a_restart(
     own_node: NodeProcess,
     open_page: Callable[..., Page],

@@ -2,14 +2,11 @@
 
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.console.browser import assert_accessible
 from tests.support.node.broken_site import create_broken_site
 from tests.support.node.harness import NodeProcess
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def test_problems_are_shown_until_they_are_fixed(node: NodeProcess, page: Page, tmp_path: Path) -> None:

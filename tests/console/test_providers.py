@@ -13,8 +13,6 @@ from tests.support.node.socket_proxy import SocketProxy
 from tests.support.node.threaded_relay import run_relay
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 
 def find_row(page: Page, text: str) -> Locator:
     return page.get_by_role("row").filter(has_text=text)
@@ -29,13 +27,13 @@ def choose_action(page: Page, name: str, action: str) -> None:
     page.get_by_role("menuitem", name=action).click()
 
 
-@pytest.mark.slow
 def test_own_engine_says_where_to_change_it(page: Page) -> None:
     page.goto("/ui/providers")
     choose_action(page, "Docker on this machine", "How to edit")
     expect(page.get_by_text("“docker” and “resource_limits” in config.yaml")).to_be_in_viewport()
 
 
+@pytest.mark.main_path
 def test_unreachable_engine_is_refused_with_its_reason(page: Page, browser_errors: BrowserErrors) -> None:
     browser_errors.allow_status(503, "/api/resources")
     page.goto("/ui/providers")
@@ -62,7 +60,6 @@ def test_unreachable_engine_is_refused_with_its_reason(page: Page, browser_error
     expect(find_row(page, "missing-engine")).to_have_count(0)
 
 
-@pytest.mark.slow
 def test_engine_is_tested_added_edited_and_deleted(
     page: Page, node: NodeProcess, docker_url: str, tmp_path: Path
 ) -> None:
@@ -114,7 +111,6 @@ def test_engine_is_tested_added_edited_and_deleted(
         assert "provider-rack-2" not in node.ok("env", "secrets", "ls").out
 
 
-@pytest.mark.slow
 def test_details_show_what_runs_there(
     own_node: NodeProcess,
     open_page: Callable[..., Page],

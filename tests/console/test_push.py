@@ -2,12 +2,15 @@
 
 from pathlib import Path
 
+import pytest
 from playwright.sync_api import Page, expect
 
 from tests.support.console.browser import assert_accessible
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import HTTP, NodeProcess
 from tests.support.webhooks import build_push
+
+pytestmark = pytest.mark.main_path
 
 
 def test_enable_a_webhook_and_see_its_deliveries(page: Page, node: NodeProcess, tmp_path: Path) -> None:

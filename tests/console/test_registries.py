@@ -19,8 +19,6 @@ from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
 from tests.support.users import add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def registry(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PrivateRegistry]:

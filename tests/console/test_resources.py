@@ -21,8 +21,6 @@ from tests.support.node.harness import NodeProcess, run_node
 from tests.support.traffic.http_backend import run_backend
 from tests.support.users import add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 OpenPage = Callable[..., Page]
 
 

@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.console.test_apps import click
@@ -10,8 +9,6 @@ from tests.console.test_tasks import WAIT_MS, confirm, read_command
 from tests.support.console.browser import Inspect
 from tests.support.node.busybox import application, server
 from tests.support.node.harness import NodeProcess
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 def test_rollout_is_promoted_and_switched_back(

@@ -14,8 +14,6 @@ from tests.support.node.busybox import SERVE, application, server
 from tests.support.node.harness import HTTP, NodeProcess, run_node
 from tests.support.users import add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

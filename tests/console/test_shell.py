@@ -15,6 +15,7 @@ def expect_title(page: Page, title: str) -> None:
     expect(page.get_by_role("heading", level=1)).to_have_text(title)
 
 
+@pytest.mark.main_path
 def test_sign_in_keeps_the_deep_link_and_sign_out_forgets_the_token(
     node: NodeProcess, open_page: OpenPage, browser_errors: BrowserErrors
 ) -> None:
@@ -34,7 +35,6 @@ def test_sign_in_keeps_the_deep_link_and_sign_out_forgets_the_token(
     assert node.token not in page.evaluate("JSON.stringify(localStorage)")
 
 
-@pytest.mark.slow
 def test_sign_in_links(node: NodeProcess, open_page: OpenPage, browser_errors: BrowserErrors) -> None:
     browser_errors.allow_status(401)
     browser_errors.allow("WebSocket connection to .* failed")
@@ -49,7 +49,6 @@ def test_sign_in_links(node: NodeProcess, open_page: OpenPage, browser_errors: B
     expect(page.get_by_text("Connected", exact=True)).to_be_visible()
 
 
-@pytest.mark.slow
 def test_language_and_theme_follow_the_system_until_chosen(open_page: OpenPage) -> None:
     page = open_page(theme="dark", language="zh")
     root = page.locator("html")
@@ -73,7 +72,6 @@ def test_language_and_theme_follow_the_system_until_chosen(open_page: OpenPage) 
     expect(root, "the theme applies before the application runs").to_have_css("color-scheme", "dark")
 
 
-@pytest.mark.slow
 def test_keyboard_and_palette(page: Page) -> None:
     expect_title(page, "Overview")
     page.keyboard.press("Tab")
@@ -95,7 +93,6 @@ def test_keyboard_and_palette(page: Page) -> None:
     expect(page.get_by_role("dialog", name="Add a provider")).to_be_visible()
 
 
-@pytest.mark.slow
 def test_phone_navigation(open_page: OpenPage) -> None:
     page = open_page("/ui/missing", width=PHONE)
     page.get_by_role("button", name="Open the navigation").click()
@@ -108,7 +105,6 @@ def test_phone_navigation(open_page: OpenPage) -> None:
     assert_accessible(page)
 
 
-@pytest.mark.slow
 def test_page_that_an_upgrade_removed_offers_a_reload(page: Page, browser_errors: BrowserErrors) -> None:
     browser_errors.allow_status(404, "/assets/NetworkPage")
     browser_errors.allow("dynamically imported module")

@@ -14,7 +14,6 @@ from tests.support.console.browser import BrowserErrors
 from tests.support.node.harness import NodeProcess, run_node
 from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, OidcProvider, run_oidc_provider
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 OpenPage = Callable[..., Page]
 
 

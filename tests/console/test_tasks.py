@@ -14,8 +14,6 @@ from tests.support.console.browser import PHONE, BrowserErrors, assert_accessibl
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import IMAGE, describe_script, get_task, submit, wait_for_end
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 OpenPage = Callable[..., Page]
 MARKUP = "<img src=x onerror=alert(1)>"
 TASK_URL = re.compile(r"/ui/tasks/[0-9a-f]{12}$")
@@ -78,6 +76,7 @@ def wait_for(selector: str) -> Callable[[Page, str], None]:
     return prepare
 
 
+@pytest.mark.main_path
 def test_task_runs_from_the_form_and_markup_stays_text(open_page: OpenPage) -> None:
     page = open_page("/ui/tasks/new")
     page.get_by_role("button", name="Run task").click()
@@ -100,7 +99,6 @@ def test_task_runs_from_the_form_and_markup_stays_text(open_page: OpenPage) -> N
     expect(page.locator("main img")).to_have_count(0)
 
 
-@pytest.mark.slow
 def test_refusal_shows_the_nearest_fit_and_a_lost_response_runs_nothing_twice(
     open_page: OpenPage, node: NodeProcess, browser_errors: BrowserErrors, take_screenshots: Callable[..., None]
 ) -> None:
@@ -134,7 +132,6 @@ def test_refusal_shows_the_nearest_fit_and_a_lost_response_runs_nothing_twice(
     take_screenshots("task-new", f"/ui/tasks/new?from={task_id}", wait_for("form"))
 
 
-@pytest.mark.slow
 def test_failed_task_shows_its_attempts_and_can_be_repeated_and_deleted(
     open_page: OpenPage, node: NodeProcess, browser_errors: BrowserErrors, take_screenshots: Callable[..., None]
 ) -> None:
@@ -176,7 +173,6 @@ def test_failed_task_shows_its_attempts_and_can_be_repeated_and_deleted(
     wait_for_end(node, copied)
 
 
-@pytest.mark.slow
 def test_template_is_saved_used_and_deleted(open_page: OpenPage, take_screenshots: Callable[..., None]) -> None:
     page = open_page("/ui/tasks/new")
     fill_form(page, "greeter", "echo {{greeting}} {{who}}")
@@ -204,7 +200,6 @@ def test_template_is_saved_used_and_deleted(open_page: OpenPage, take_screenshot
     expect(page.get_by_text("No templates yet")).to_be_visible()
 
 
-@pytest.mark.slow
 def test_files_are_uploaded_downloaded_and_passed_on(
     open_page: OpenPage, tmp_path: Path, take_screenshots: Callable[..., None]
 ) -> None:
@@ -233,7 +228,6 @@ def test_files_are_uploaded_downloaded_and_passed_on(
     expect(page.get_by_role("log")).to_contain_text(str(len(content)), timeout=WAIT_MS)
 
 
-@pytest.mark.slow
 def test_queue_list_and_overview_follow_the_tasks(
     single_slot_node: NodeProcess, open_page: OpenPage, take_screenshots: Callable[..., None]
 ) -> None:
@@ -305,7 +299,6 @@ def test_queue_list_and_overview_follow_the_tasks(
         assert_accessible(phone)
 
 
-@pytest.mark.slow
 def test_log_resumes_after_a_node_restart(
     open_page: OpenPage, own_node: NodeProcess, browser_errors: BrowserErrors
 ) -> None:

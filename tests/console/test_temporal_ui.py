@@ -16,8 +16,6 @@ from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.node.repository import repository
 from tests.support.users import add_user_over_http, bearer
 
-pytestmark = pytest.mark.slow
-
 HOST = "node.test"
 FAILING = "components:\n  once: {kind: web, image: busybox:stable, command: 'false', ports: [8081]}\n"
 

@@ -28,6 +28,7 @@ APP = "usage-live"
 APP_COUNT = 1000
 
 
+@pytest.mark.main_path
 def test_status_refreshes_at_the_chosen_interval(page: Page) -> None:
     page.clock.install()
     page.goto("/ui/status?refresh=never")
@@ -43,7 +44,6 @@ def test_status_refreshes_at_the_chosen_interval(page: Page) -> None:
         page.get_by_role("button", name="Refresh now").click()
 
 
-@pytest.mark.slow
 def test_measures_a_running_application_and_operates_it(
     node: NodeProcess, page: Page, docker_url: str, tmp_path: Path
 ) -> None:
@@ -112,7 +112,6 @@ def large_node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Ite
         yield node
 
 
-@pytest.mark.slow
 def test_status_renders_only_the_visible_rows_of_many_applications(
     large_node: NodeProcess, open_page: Callable[..., Page], take_screenshots: Callable[..., None]
 ) -> None:
@@ -133,7 +132,6 @@ def test_status_renders_only_the_visible_rows_of_many_applications(
     take_screenshots("status", "/ui/status", lambda p, _: p.get_by_role("meter").first.wait_for(), large_node)
 
 
-@pytest.mark.slow
 def test_chart_shows_gaps_and_works_by_keyboard(
     large_node: NodeProcess, open_page: Callable[..., Page], take_screenshots: Callable[..., None]
 ) -> None:

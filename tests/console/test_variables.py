@@ -2,15 +2,12 @@
 
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.console.test_apps import click
 from tests.support.console.browser import BrowserErrors, Inspect
 from tests.support.node.harness import HTTP, NodeProcess, until
 from tests.support.node.repository import repository
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 APP = "billing"
 SECRET = "correct-horse-battery"

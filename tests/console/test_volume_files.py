@@ -10,8 +10,6 @@ from tests.console.test_tasks import WAIT_MS
 from tests.support.console.browser import assert_accessible
 from tests.support.node.harness import NodeProcess, run_node, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

@@ -109,17 +109,21 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "harness" not in metafunc.fixturenames:
         return
     all_transports = DEEP or metafunc.definition.get_closest_marker("remote")
-    marks = [pytest.mark.docker]
+    marks = [pytest.mark.needs("docker")]
     params: list[Any] = ["memory", pytest.param("docker", marks=marks)]
-    params += ["peer-memory", pytest.param("peer-docker", marks=[*marks, pytest.mark.slow])]
+    params += ["peer-memory", pytest.param("peer-docker", marks=marks)]
     if all_transports:
         params += [pytest.param(transport, marks=[*marks, pytest.mark.search]) for transport in ("tls", "ssh")]
     required = [name for mark in metafunc.definition.iter_markers("requires") for name in mark.args]
     if "written_files" in required:  # an instance in memory has no file system
         params = [each for each in params if each not in ("memory", "peer-memory")]
-    slow_marks = {"kubernetes": [*marks, pytest.mark.slow], "qemu": [needs_x86, pytest.mark.slow]}
+    limited_marks = {
+        "process": [pytest.mark.needs("debian-package")],
+        "kubernetes": [pytest.mark.needs("kubernetes")],
+        "qemu": [needs_x86, pytest.mark.needs("third-party")],
+    }
     params += [
-        pytest.param(id, marks=slow_marks.get(id, []))
+        pytest.param(id, marks=limited_marks.get(id, []))
         for id, supported in LIMITED_HARNESSES.items()
         if all(supported[name] and supported[name] not in ("none", "native") for name in required)
     ]
@@ -967,7 +971,6 @@ async def _next_event(events: asyncio.Queue[ProviderEvent], kind: str) -> Provid
     return event
 
 
-@pytest.mark.slow
 @pytest.mark.requires("volume_sizes")
 async def test_reports_and_measures_volumes(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(

@@ -7,12 +7,6 @@ import pytest
 
 from tests.support.node.harness import NodeProcess, run_node
 from tests.support.node.topology import Topology, run_topology
-from tests.support.providers.docker_engine import engine_url
-
-
-@pytest.fixture(scope="session")
-def docker_url() -> str:
-    return engine_url()
 
 
 @pytest.fixture(scope="session")

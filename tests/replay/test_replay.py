@@ -26,7 +26,6 @@ async def test_recorded_history_replays(path: Path) -> None:
     await replay(load_history(path))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", HISTORIES, ids=_name)
 async def test_replay_can_stop_at_any_workflow_task(path: Path, caplog: pytest.LogCaptureFixture) -> None:
     """The worker can also evict the run at that point without leaving a task running."""

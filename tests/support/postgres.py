@@ -14,6 +14,7 @@ import pytest
 
 from tests.conftest import skip_missing
 from tests.support.ports import find_free_port
+from tests.support.tiers import require
 
 BIN = Path(os.environ.get("IARNET_TEST_POSTGRES", "/usr/lib/postgresql/15/bin"))
 READY_TIMEOUT_S = 60
@@ -25,6 +26,7 @@ def temporary_cluster(host: str = "127.0.0.1") -> Iterator[str]:
 
     `host` may be the machine's address on the link to test hosts. The cluster trusts all of them.
     """
+    require("postgresql")
     if not (BIN / "initdb").exists():
         skip_missing(f"PostgreSQL in {BIN} (install postgresql-15 or set IARNET_TEST_POSTGRES)")
     directory = Path(tempfile.mkdtemp(prefix="iarnet-postgres-"))

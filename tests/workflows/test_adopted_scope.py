@@ -13,7 +13,7 @@ from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.sharing import join_remote_id
 from tests.workflows.owner_node import build_spec, open_owner
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 

@@ -18,7 +18,7 @@ from iarnet.models.traffic import Service
 from tests.workflows.owner_node import clock, open_owner
 from workers.adapters.gateways import NodeGateways, create_borrowed_domains
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 
 @pytest.mark.parametrize("is_yielded", [False, True])

@@ -14,7 +14,7 @@ from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import OwnerNode, clock, open_owner, until
 from tests.workflows.test_borrowed_tasks import build_task_spec
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 _NAME = build_allocation_name("a")
 _SIZE = Resources(cpu_millis=1000, memory_bytes=48 * MIB)

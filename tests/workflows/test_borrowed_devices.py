@@ -15,7 +15,7 @@ from tests.support.providers.devices import create_device
 from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import build_spec, open_owner
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 _NO_GPU = Resources(cpu_millis=100, memory_bytes=16 * MIB)
 _ONE_GPU = _NO_GPU + Resources(gpu_millis=1000)

@@ -19,7 +19,7 @@ from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_nam
 from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, open_owner, until
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 _WHOLE = Resources(memory_bytes=CAPACITY.memory_bytes)
 _SMALL = Resources(memory_bytes=8 * MIB)
@@ -58,7 +58,6 @@ async def test_reservation_outlasts_checks_and_its_release_wakes_a_waiting_borro
         assert await list_reserved_mib(node) == [8]
 
 
-@pytest.mark.slow
 async def test_exited_task_of_a_silent_borrower_outlasts_its_running_ones(
     client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -81,7 +80,6 @@ async def test_exited_task_of_a_silent_borrower_outlasts_its_running_ones(
         assert (await node.leases.check(id), await list_states()) == (None, [])
 
 
-@pytest.mark.slow
 async def test_each_project_gets_a_network_up_to_a_limit(
     client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -148,7 +146,6 @@ async def test_exited_task_is_freed_and_cannot_be_started_again(client: Client, 
         assert await ann.provider.list_image_volume_paths(IMAGE) is not None, "the next task finds its image"
 
 
-@pytest.mark.slow
 async def test_one_borrower_cannot_start_more_tasks_than_it_can_follow(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path, instances=1000) as node, node.run():
         ann = await node.get_scope()

@@ -49,7 +49,7 @@ from tests.support.traffic.pebble_server import run_pebble
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
 from workers.adapters.gateways import NodeGateways, create_borrowed_domains, open_local_gateway
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 SERVE = 'echo "$0" > /tmp/index.html; exec httpd -f -p 8080 -h /tmp'
 

@@ -15,7 +15,7 @@ from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import CAPACITY, OwnerNode, clock, open_owner, until
 from tests.workflows.test_borrowed_tasks import build_task_spec
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 _WHOLE = Resources(memory_bytes=CAPACITY.memory_bytes)
 _SMALL = Resources(memory_bytes=8 * MIB)

@@ -2,14 +2,12 @@
 
 from pathlib import Path
 
-import pytest
 from temporalio.client import Client
 
 from tests.workflows.move_harness import APP, run_move_harness
 from tests.workflows.release_harness import NAMES, wait_for_error
 
 
-@pytest.mark.slow
 async def test_application_stays_until_it_is_moved_and_then_stays_away(client: Client, tmp_path: Path) -> None:
     async with run_move_harness(client, tmp_path) as harness:
 

@@ -206,7 +206,6 @@ async def test_releasing_hold_cancels_its_timer(client: Client) -> None:
             assert await timers() == expected
 
 
-@pytest.mark.slow
 async def test_retries_change_that_failed_to_start(client: Client) -> None:
     fakes = FakeWatchActivities(restart_succeeds, start_change=1)
     async with run_watch(client, fakes) as handle:
@@ -278,7 +277,6 @@ class MissingDependency:
         return RestartResult(outcome="restarted" if self._runs else "failed")
 
 
-@pytest.mark.slow
 async def test_crash_looping_instance_recovers_with_its_dependency(client: Client) -> None:
     restart = MissingDependency()
     fakes = FakeWatchActivities(restart)
@@ -293,7 +291,6 @@ async def test_crash_looping_instance_recovers_with_its_dependency(client: Clien
         assert (state.restarts, state.pending) == ((), ())
 
 
-@pytest.mark.slow
 async def test_successful_restart_alone_does_not_end_crash_loop(client: Client) -> None:
     fakes = FakeWatchActivities(restart_succeeds)
     async with run_watch(client, fakes, exhausted_budgets("web")) as handle:

@@ -22,7 +22,7 @@ from tests.support.ports import find_free_port
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import OwnerNode, build_spec, open_owner, until
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 
 @pytest.fixture

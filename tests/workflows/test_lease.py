@@ -33,7 +33,7 @@ from iarnet.providers.docker.borrowed_images import name_borrower_repository
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, clock, open_owner, until
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 DATA = (Volume(name="data", path="/data"),)
 
@@ -94,7 +94,6 @@ async def test_borrower_sees_and_changes_only_its_own_objects(client: Client, tm
             await ann.provider.remove(spec.name, 4)
 
 
-@pytest.mark.slow
 async def test_borrower_receives_only_its_own_events(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path) as node, node.run():
         ann, bob = await node.get_scope("ann"), await node.get_scope("bob")
@@ -175,7 +174,6 @@ async def test_ledger_enforces_the_limit_per_peer_and_the_capacity(client: Clien
         assert (await bob.provider.capacity()).total.memory_bytes == 424 * MIB
 
 
-@pytest.mark.slow
 async def test_released_lease_leaves_nothing(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path) as node, node.run():
         scope, spec = await node.get_scope(), build_spec(volumes=DATA)
@@ -202,7 +200,6 @@ async def test_image_without_a_lease_is_removed(client: Client, tmp_path: Path) 
         await until(is_removed)
 
 
-@pytest.mark.slow
 async def test_renewals_add_nothing_to_the_history(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path) as node, node.run():
         scope = await node.get_scope()
@@ -225,7 +222,6 @@ async def test_renewals_add_nothing_to_the_history(client: Client, tmp_path: Pat
         assert (await handle.describe()).history_length == length
 
 
-@pytest.mark.slow
 async def test_silent_controller_loses_its_instances_but_not_its_volumes(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path, abandon_after_s=2) as node, node.run():
         scope, closed = await node.get_scope(), []
@@ -248,7 +244,6 @@ async def test_silent_controller_loses_its_instances_but_not_its_volumes(client:
         assert await node.leases.list_statuses() == []
 
 
-@pytest.mark.slow
 async def test_unused_reservation_expires(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path) as node, node.run():
         scope = await node.get_scope()
@@ -284,7 +279,6 @@ async def test_evicted_application_is_refused_until_it_is_readmitted(client: Cli
         assert await list_event_kinds(node) == ["lease.granted", "lease.evicted", "lease.readmitted", "lease.granted"]
 
 
-@pytest.mark.slow
 async def test_restart_repairs_the_ledger_and_keeps_health_check_secrets(client: Client, tmp_path: Path) -> None:
     id = "a" * 24
     check = HealthCheck(type="command", command=("test", format_secret_reference(id), "=", "hunter2"))
@@ -313,7 +307,6 @@ async def test_restart_repairs_the_ledger_and_keeps_health_check_secrets(client:
             assert await node.secrets.names() == []
 
 
-@pytest.mark.slow
 async def test_hanging_up_does_not_escape_the_ledger(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path) as node, node.run():
         scope = await node.get_scope()

@@ -33,7 +33,7 @@ from tests.support.providers.docker_engine import engine_url
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
 from workers.adapters.gateways import NodeGateways, create_borrowed_domains
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 
 @dataclass

@@ -22,8 +22,6 @@ from tests.workflows.move_harness import APP
 from tests.workflows.release_harness import NODE, clock, wait_for_error
 from workers.pools import ActivityGroups
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def harness(client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[MemberHarness]:

@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import pytest
 from temporalio.client import Client
 
 from iarnet.data.resources.members import MemberReplacer
@@ -27,7 +26,6 @@ async def get_status(harness: MemberHarness) -> str:
     return (await harness.store.apps.get(APP)).status
 
 
-@pytest.mark.slow
 async def test_database_grows_changes_and_shrinks_with_its_data(client: Client, tmp_path: Path) -> None:
     async with run_member_harness(client, tmp_path, "ab") as harness:
         assert await harness.create() is None

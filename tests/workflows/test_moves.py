@@ -21,8 +21,6 @@ from tests.support.providers.provider_harness import eventually
 from tests.workflows.move_harness import APP, DirectoryProvider, MoveHarness, run_move_harness
 from tests.workflows.release_harness import NAMES, instance_name, no_hook, wait_for_error
 
-slow = pytest.mark.slow
-
 
 @pytest.fixture
 async def harness(client: Client, tmp_path: Path) -> AsyncIterator[MoveHarness]:
@@ -67,7 +65,6 @@ async def set_target_status(harness: MoveHarness, status: ProviderStatus) -> Non
     await harness.store.providers.save_state(state.model_copy(update={"status": status}))
 
 
-@slow
 async def test_accepted_move_waits_for_its_target(harness: MoveHarness) -> None:
     async def is_retrying() -> bool:
         pending = (await handle.describe()).raw_description.pending_activities
@@ -81,7 +78,6 @@ async def test_accepted_move_waits_for_its_target(harness: MoveHarness) -> None:
     assert (harness.locate("db"), read_rows(harness.far)) == (["far"], "first")
 
 
-@slow
 async def test_refusal_of_a_resumed_move_restores_the_placement(harness: MoveHarness) -> None:
     request = MoveRequest(app=APP, components=("db",), to="far")
     opening = OpenMoveInput(request=request, run_id="0123456789ab", actor="ada")
@@ -97,7 +93,6 @@ async def test_refusal_of_a_resumed_move_restores_the_placement(harness: MoveHar
     await require_original_application(harness)
 
 
-@slow
 async def test_failure_restores_an_earlier_override(harness: MoveHarness) -> None:
     overrides = AppOverrides(values={"db.placement.provider": "near", "web.replicas": "2"})
     await harness.store.apps.set_overrides(APP, overrides)
@@ -133,7 +128,6 @@ async def test_last_write_arrives_and_later_changes_follow_the_data(client: Clie
         assert f"iarnet volumes moves confirm -a {APP} {move.id}" in str(error)
 
 
-@slow
 async def test_stateless_component_overlaps_and_stays(harness: MoveHarness, client: Client) -> None:
     counts = []
 
@@ -147,7 +141,6 @@ async def test_stateless_component_overlaps_and_stays(harness: MoveHarness, clie
     assert (harness.locate("web"), harness.locate("api")) == (["far", "far"], ["near"])
 
 
-@slow
 async def test_without_tunnels_only_the_whole_application_moves(client: Client, tmp_path: Path) -> None:
     async with run_move_harness(client, tmp_path, tunnels=False) as harness:
         assert "would have to move too" in (await require_failure(harness, "Conflict")).message
@@ -156,7 +149,6 @@ async def test_without_tunnels_only_the_whole_application_moves(client: Client, 
         assert (harness.near.snapshot(), harness.near.networks, read_rows(harness.far)) == ([], set(), "first")
 
 
-@slow
 @pytest.mark.parametrize("failing_pass", [1, 2], ids=["while-running", "while-stopped"])
 async def test_full_target_leaves_the_source_running(harness: MoveHarness, failing_pass: int) -> None:
     steps = []
@@ -171,7 +163,6 @@ async def test_full_target_leaves_the_source_running(harness: MoveHarness, faili
     await require_untouched_source(harness, "failed")
 
 
-@slow
 async def test_corrupt_copy_is_never_used(harness: MoveHarness) -> None:
     async def corrupt(step: str, name: str) -> None:
         if step == "seal":
@@ -182,14 +173,12 @@ async def test_corrupt_copy_is_never_used(harness: MoveHarness) -> None:
     await require_untouched_source(harness, "failed")
 
 
-@slow
 async def test_foreign_volume_on_the_target_is_kept(harness: MoveHarness) -> None:
     harness.far.volumes.add(f"{APP}/db/data")
     assert "already has a volume" in (await require_failure(harness, "Conflict")).message
     assert harness.far.volumes == {f"{APP}/db/data"}
 
 
-@slow
 async def test_cancellation_before_the_switch_restarts_the_source(harness: MoveHarness) -> None:
     async def cancel(step: str, name: str) -> None:
         if step == "seal":
@@ -202,7 +191,6 @@ async def test_cancellation_before_the_switch_restarts_the_source(harness: MoveH
     await require_untouched_source(harness, "cancelled")
 
 
-@slow
 async def test_target_that_never_starts_returns_to_the_source(harness: MoveHarness) -> None:
     harness.broken = {instance_name(APP, "db", 3)}
     await require_failure(harness, "ProviderRefused")
@@ -212,7 +200,6 @@ async def test_target_that_never_starts_returns_to_the_source(harness: MoveHarne
     await require_original_application(harness)
 
 
-@slow
 async def test_target_that_was_healthy_keeps_the_data(harness: MoveHarness) -> None:
     async def fail_after_the_start(step: str, name: str) -> None:
         if step == "remove" and "-db-" in name and harness.locate("db") == ["far"]:
@@ -226,7 +213,6 @@ async def test_target_that_was_healthy_keeps_the_data(harness: MoveHarness) -> N
     assert (await harness.store.apps.get(APP)).settings.values == {"db.placement.provider": "near,far"}
 
 
-@slow
 @pytest.mark.parametrize(("last_step", "home"), [("seal", "near"), ("create", "far")])
 async def test_recovery_after_termination_uses_one_copy(
     harness: MoveHarness, client: Client, last_step: str, home: str

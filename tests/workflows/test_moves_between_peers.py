@@ -27,7 +27,7 @@ from tests.support.stores import new_store
 from tests.workflows.move_harness import APP, MoveHarness
 from tests.workflows.release_harness import NODE, clock, wait_for_error
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 POSTGRES = "postgres:15"
 # The data is in the volume that the image declares.

@@ -244,7 +244,6 @@ CANCEL_POINTS = [
 ]
 
 
-@pytest.mark.slow
 async def test_a_change_can_be_cancelled_at_any_moment(harness: ReleaseHarness) -> None:
     runs: dict[str, WorkflowHandle[object, object]] = {}
     due = {f"over{i}": moment for i, moment in enumerate(CANCEL_POINTS)}

@@ -59,7 +59,7 @@ async def assert_refused(client: Client, node: ReleaseHarness, run: Run, reason:
 
 @pytest.mark.parametrize(
     ("node", "app"),
-    [(2, "single"), pytest.param(MIN_BATCH_SIZE, "batched", marks=pytest.mark.slow)],
+    [(2, "single"), (MIN_BATCH_SIZE, "batched")],
     indirect=["node"],
 )
 async def test_reset_retries_and_keeps_what_is_healthy(client: Client, node: ReleaseHarness, app: str) -> None:

@@ -21,8 +21,6 @@ from iarnet.store.snapshots import load_snapshot, write_snapshot
 from tests.workflows.move_harness import APP, MoveHarness, run_move_harness
 from tests.workflows.release_harness import NODE, clock, wait_for_error
 
-pytestmark = pytest.mark.slow
-
 
 async def back_up(harness: MoveHarness, directory: Path) -> None:
     await harness.store.installation.get_or_create_owner(NODE)

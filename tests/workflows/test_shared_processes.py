@@ -16,7 +16,7 @@ from tests.conftest import skip_missing
 from tests.support.providers.process_harness import process_harness, require_sandbox
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 PROCESS = build_spec(app=TASK_APP, kind="job", workload="process", image="")
 

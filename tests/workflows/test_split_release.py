@@ -103,7 +103,6 @@ async def test_failed_first_deployment_releases_every_provider(harness: SplitHar
     assert [await harness.describe(id) for id in harness.sites] == [(set(), set(), set())] * 3
 
 
-@pytest.mark.slow
 async def test_failed_migration_is_retried_without_a_provider_event(harness: SplitHarness, client: Client) -> None:
     async def set_status(id: str, status: str) -> None:
         (state,) = (each for each in await harness.store.providers.list_states() if each.info.id == id)

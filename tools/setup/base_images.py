@@ -18,8 +18,7 @@ class Image:
     """A build directory under `images/` and the tags that it provides. The first tag is pulled if possible.
 
     `context_files` returns a version string and the host files that the Dockerfile copies. `exact` marks an image
-    whose software matches its tags, so it is never rebuilt. `for_journeys` adds an image that is not `core` to those
-    of `make journeys`.
+    whose software matches its tags, so it is never rebuilt.
     """
 
     folder: str
@@ -28,7 +27,6 @@ class Image:
     core: bool = True
     context_files: Callable[[], tuple[str, Files]] = lambda: ("", [])
     exact: bool = False
-    for_journeys: bool = False
 
 
 def collect_certificates() -> tuple[str, Files]:
@@ -128,7 +126,7 @@ IMAGES: tuple[Image, ...] = (
         context_files=collect_node,
     ),
     Image("nginx", _tags("nginx", "stable alpine stable-alpine 1-alpine 1.25-alpine 1.27-alpine 1 mainline latest")),
-    Image("patroni", ("iarnet-postgres-patroni:15",), base="postgres", core=False, for_journeys=True),
+    Image("patroni", ("iarnet-postgres-patroni:15",), base="postgres", core=False),
     Image("temurin-jdk", _tags("eclipse-temurin", "17-jdk 17 17-jdk-jammy 17-jdk-alpine"), core=False),
     Image("temurin-jre", _tags("eclipse-temurin", "17-jre 17-jre-jammy 17-jre-alpine"), core=False),
     Image(
@@ -143,6 +141,8 @@ IMAGES: tuple[Image, ...] = (
     Image("nats", _tags("nats", "2 2-alpine alpine latest"), core=False),
 )
 
+CORE_FOLDERS = tuple(image.folder for image in IMAGES if image.core)
+
 # Further languages, needed only by `bench.generated_images`.
 TOOLCHAINS = (
     Image("rust", _tags("rust", "1-slim-bookworm 1 slim 1-bookworm"), context_files=collect_rust),
@@ -152,7 +152,7 @@ TOOLCHAINS = (
 
 if shutil.which("micromamba"):
     IMAGES += (
-        Image("conda", ("iarnet-conda:latest",), core=False, context_files=collect_micromamba, for_journeys=True),
+        Image("conda", ("iarnet-conda:latest",), core=False, context_files=collect_micromamba),
         _conda_server(
             "mongo", _tags("mongo", "7 8 6 5 8.0 7.0 6.0 latest"), "mongodb=7", "mongo-tools=100.13", "nodejs=22"
         ),
@@ -164,7 +164,7 @@ if shutil.which("micromamba"):
             "pgvector",
         ),
         _conda_server("seaweedfs", ("chrislusf/seaweedfs:4.18",), "seaweedfs=4.18"),
-        replace(_conda_server("ollama", ("ollama/ollama:0.24.0",), "ollama=0.24.0=cpu*"), for_journeys=True),
+        _conda_server("ollama", ("ollama/ollama:0.24.0",), "ollama=0.24.0=cpu*"),
         _conda_server("llama-cpp", ("ghcr.io/ggml-org/llama.cpp:server-b9222",), "llama.cpp=9222=cpu*"),
     )
     TOOLCHAINS += (

@@ -1,7 +1,7 @@
 """Test-only programs, built with Go from the sources that a `go.sum` pins.
 
 `pebble` is an ACME server with a DNS server. `temporal` is Temporal's full server, which supports PostgreSQL, and its
-schema tool; it takes about seven minutes to build and only `make test-all` needs it.
+schema tool; it takes about seven minutes to build and only the slow and release tiers need it.
 `temporal-ui` is the server of its web UI. `oasdiff` compares OpenAPI documents.
 """
 

@@ -29,20 +29,20 @@ PULL_SECONDS = 600
 BUILD_SECONDS = 1800
 
 
-def ensure_images(host: str, *, journeys: bool = False, every: bool = False, toolchains: bool = False) -> None:
-    """Make the core images available, and optionally those of the journeys, all of them, or also more languages."""
+def ensure_images(host: str, wanted: Sequence[Image]) -> None:
+    """Pull or build the images that the engine lacks. A base must be listed before the images that need it."""
     require_programs({"docker": "docker.io"})
     watch = Stopwatch()
     images = Images(host)
-    wanted = [image for image in IMAGES if every or toolchains or image.core or (journeys and image.for_journeys)]
-    wanted += TOOLCHAINS if toolchains else ()
     missing = images.find_missing(wanted)
     if missing and images.can_pull():
         missing = images.pull(missing)
     if not any(image.base == "conda" for image in missing):
         missing = [image for image in missing if image.folder != "conda"]  # Only substitutes need it.
+    if any(image.folder == "debian" for image in missing):
+        require_programs({"mmdebstrap": "mmdebstrap"})
     if missing:
-        require_programs({"mmdebstrap": "mmdebstrap", "busybox": "busybox-static"})
+        require_programs({"busybox": "busybox-static"})
         images.build(missing)
     print_progress(f"images  {len(wanted)} ready ({watch})")
 

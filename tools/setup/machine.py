@@ -4,13 +4,10 @@ Every command uses what is already installed, adds only what is missing and can 
 """
 
 import argparse
-import platform
 import sys
-from concurrent.futures import ThreadPoolExecutor
 
 import alertmanager
 import conda_programs
-import console
 import engine
 import go_programs
 import guests
@@ -18,7 +15,9 @@ import images
 import packages
 import prometheus
 import servers
+from base_images import IMAGES, TOOLCHAINS
 from paths import exclusive_lock, print_progress
+from prerequisites import PREREQUISITES, install_prerequisites
 
 
 def main() -> None:
@@ -39,12 +38,12 @@ def main() -> None:
         commands.add_parser(name, help=f"build {name} for the tests, and print where it is")
     for name in conda_programs.VERSIONS:
         commands.add_parser(name, help=f"install {name} for the tests, and print where it is")
-    for name in ("images", "all"):
-        command = commands.add_parser(name, help="engine and base images")
-        command.add_argument("--tests", action="store_true", help="also the programs that `make test` needs")
-        command.add_argument("--journeys", action="store_true", help="also the programs that `make journeys` needs")
-        command.add_argument("--all", action="store_true", help="also everything that `make test-all` needs")
-        command.add_argument("--toolchains", action="store_true", help="also base images of more languages")
+    commands.add_parser("all", help="provide an engine, the core base images and restic")
+    base_images = commands.add_parser("images", help="provide an engine and the core base images")
+    base_images.add_argument("--all", action="store_true", help="also the images that only slow tests need")
+    base_images.add_argument("--toolchains", action="store_true", help="also those, and images of more languages")
+    tests = commands.add_parser("tests", help="install what tiers of tests or groups of journeys need")
+    tests.add_argument("names", nargs="+", choices=list(PREREQUISITES))
     arguments = parser.parse_args()
     if arguments.command == "host":
         print(_running_host())
@@ -73,40 +72,34 @@ def main() -> None:
         packages.require_programs(packages.FOR_KUBERNETES, packages.EXTRA_PATH)
         print(conda_programs.ensure_kubernetes() or sys.exit("micromamba is not installed"))
         return
-    with exclusive_lock("machine"), ThreadPoolExecutor(1) as background:
-        if arguments.command == "engine-down":
-            engine.stop_engine()
-            return
-        if arguments.command == "cluster":
-            packages.require_programs(packages.FOR_CLUSTER)
-            return
-        is_for_tests = arguments.command != "engine-up" and (arguments.tests or arguments.journeys or arguments.all)
-        # About 300 MB, which are downloaded while the images build.
-        download = background.submit(conda_programs.ensure_kubernetes) if is_for_tests else None
-        host = engine.start_engine()
-        print_progress(f"engine  {host}")
-        if arguments.command == "engine-up":
-            return
-        if arguments.command == "all" and not is_for_tests:
-            packages.offer_programs(packages.FOR_BACKUPS)
-        if arguments.journeys or arguments.all:
-            packages.require_programs(packages.FOR_JOURNEYS, packages.EXTRA_PATH)
-        if arguments.tests or arguments.all:
-            packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
-            if arguments.all:
-                alertmanager.ensure_alertmanager()
-            for name in go_programs.PROGRAMS if arguments.all else ["pebble"]:
-                go_programs.ensure_programs(name)
-        if is_for_tests and arguments.all:
-            prometheus.ensure_prometheus()
-        if arguments.all and platform.machine() == "x86_64":
-            guests.ensure_guest("minimal")
-        images.ensure_images(host, journeys=arguments.journeys, every=arguments.all, toolchains=arguments.toolchains)
-        if download:
-            download.result()
-            console.ensure_node()
-        if arguments.journeys or arguments.all:  # after the download, which uses the same package cache
-            conda_programs.ensure_package("seaweedfs")
+    with exclusive_lock("machine"):
+        _change_machine(arguments)
+
+
+def _change_machine(arguments: argparse.Namespace) -> None:
+    if arguments.command == "engine-down":
+        engine.stop_engine()
+        return
+    if arguments.command == "cluster":
+        packages.require_programs(packages.FOR_CLUSTER)
+        return
+    if arguments.command == "tests":
+        for name in arguments.names:
+            install_prerequisites(name)
+        return
+
+    host = engine.start_engine()
+    print_progress(f"engine  {host}")
+    if arguments.command == "engine-up":
+        return
+    wanted = [image for image in IMAGES if image.core]
+    if arguments.command == "all":
+        packages.offer_programs(packages.FOR_BACKUPS)
+    elif arguments.toolchains:
+        wanted = [*IMAGES, *TOOLCHAINS]
+    elif arguments.all:
+        wanted = list(IMAGES)
+    images.ensure_images(host, wanted)
 
 
 def _running_host() -> str:

@@ -24,21 +24,21 @@ FOR_KUBERNETES = {
     "docker-registry": "docker-registry",
 }
 FOR_BACKUPS = {"restic": "restic"}
-FOR_TESTS = {
+FOR_BROWSER = {"chromium": "chromium"}
+FOR_FONTS = {"/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc": "fonts-noto-cjk"}
+FOR_SYSTEM_TESTS = {
     **FOR_BACKUPS,
-    **FOR_KUBERNETES,
-    "sshd": "openssh-server",
-    "initdb": "postgresql-15",
-    "bwrap": "bubblewrap",
-    "busybox": "busybox-static",
-    "chromium": "chromium",
-    "/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc": "fonts-noto-cjk",
-}
-FOR_JOURNEYS = {
-    **FOR_BACKUPS,
+    **FOR_BROWSER,
     **FOR_CLUSTER,
-    **FOR_KUBERNETES,
-    "chromium": "chromium",
+    "busybox": "busybox-static",
+    "bwrap": "bubblewrap",
+    "docker-registry": "docker-registry",
+    "initdb": "postgresql-15",
+    "sshd": "openssh-server",
+}
+# The programs of a user who installs servers from a laptop.
+FOR_LAPTOP = {
+    **FOR_BROWSER,
     "curl": "curl",
     "certutil": "libnss3-tools",
     "ssh": "openssh-client",

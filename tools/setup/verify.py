@@ -1,19 +1,19 @@
-"""Run the linters or a test tier: `verify.py check | quick | test | journeys | test-all [pytest arguments]`."""
+"""Run the linters, or set up and run a tier of tests. CONTRIBUTING.md describes the tiers."""
 
+import argparse
 import os
 import signal
 import subprocess
 import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from paths import Stopwatch, cache_directory, print_progress
-from shards import parse_shard
+from tiers import PROCESSES, ROOT, STAGES, find_domain_paths, list_domains, select_journey_groups
 
-ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / ".venv" / "bin"
-MACHINE = (sys.executable, str(ROOT / "tools" / "setup" / "machine.py"))
+SETUP = ROOT / "tools" / "setup"
+MACHINE = (sys.executable, str(SETUP / "machine.py"))
 CONSOLE = ("python", "tools/setup/console.py")
 CHECKS = (
     # Slowest first. The mypy cache is outside the repository, so a fresh clone benefits from it.
@@ -25,34 +25,32 @@ CHECKS = (
     ("lint-imports", "--no-logo"),
     ("deptry", "--no-ansi", "."),
 )
-MACHINE_OPTIONS = {"test": ["--tests"], "journeys": ["--journeys"], "test-all": ["--all"]}
+NO_TESTS_SELECTED = 5
+"""The exit status of pytest."""
 
 
 def main() -> int:
     """Run the command and return a non-zero status if any step failed."""
-    command, arguments = sys.argv[1], sys.argv[2:]
-    if command == "check":
-        return bool(run_checks())
-    needs_checks = _read_shard_number(arguments) == 1 and command != "journeys"
+    parser = argparse.ArgumentParser(description=__doc__, add_help=False, allow_abbrev=False)
+    parser.add_argument("command", choices=["check", *STAGES])
+    parser.add_argument("--group", default="")
+    options, arguments = parser.parse_known_args()
     os.umask(0o022)  # tests run the installed programs as other users too
-    # Images take longest on a fresh machine, so they build while the steps that need no engine run.
-    options = MACHINE_OPTIONS.get(command)
-    machine = subprocess.Popen([*MACHINE, "all", *options]) if options else None
-    venv = subprocess.run([sys.executable, ROOT / "tools" / "setup" / "virtualenv.py"], check=False)
-    failed = run_checks() if needs_checks and not venv.returncode else []
-    # Otherwise the first browser test would build the console within its own timeout.
-    if machine and subprocess.run([sys.executable, CONSOLE[1], "build"], cwd=ROOT, check=False).returncode:
-        failed.append("console build")
-    if machine and machine.wait() and not _allow_missing_engine():
-        failed.append("machine")
-    status = venv.returncode or _run_tests(command, arguments)
-    if failed:
-        print_progress(f"failed before the tests: {', '.join(failed)}")
-    return status or bool(failed)
+
+    if options.command == "check":
+        return run_checks()
+    if options.command == "journeys":
+        return run_journeys(options.group, arguments)
+
+    arguments = _expand_domains(arguments)
+    status = _set_up(options.command, [options.command]) or _run_tier(options.command, arguments)
+    if options.command == "release" and not arguments:
+        return run_journeys("all", []) or status
+    return status
 
 
-def run_checks() -> list[str]:
-    """Run the linters and the console's unit tests, two at a time; print and return those that fail."""
+def run_checks() -> int:
+    """Run the linters and the console's unit tests, two at a time. Print any failures, and then return 1."""
     watch = Stopwatch()
     with ThreadPoolExecutor(2) as pool:
         results = dict(zip(CHECKS, pool.map(_run_check, CHECKS), strict=True))
@@ -60,16 +58,59 @@ def run_checks() -> list[str]:
     for name, output in failed.items():
         print_progress(f"--- {name}\n{output.rstrip()}")
     print_progress(f"check   {len(CHECKS) - len(failed)} of {len(CHECKS)} passed ({watch})")
-    return list(failed)
+    return 1 if failed else 0
 
 
-def _read_shard_number(arguments: Sequence[str]) -> int:
-    """Return i of `--shard=i/n`, by default 1. Exit if it is invalid, before minutes are spent on the setup."""
-    text = next((each.removeprefix("--shard=") for each in arguments if each.startswith("--shard=")), "1/1")
+def run_journeys(group: str, arguments: Sequence[str]) -> int:
+    """Set up and run a group of journeys. Without a name, run the core group and the one that the commit selects."""
     try:
-        return parse_shard(text)[0]
+        groups = select_journey_groups(group)
     except ValueError as error:
         sys.exit(str(error))
+    for name in groups:
+        print_progress(f"group   {name} (to run it alone: make journeys GROUP={name})")
+    directories = [f"tests/journeys/{name}" for name in groups]
+    return _set_up("journeys", groups) or _run_tier("journeys", [*directories, *arguments])
+
+
+def _expand_domains(arguments: Sequence[str]) -> list[str]:
+    """Replace the leading names of domains with their directories. Exit if a name is unknown."""
+    paths: list[str] = []
+    for position, argument in enumerate(arguments):
+        if argument in list_domains():
+            paths += find_domain_paths(argument)
+        elif argument.startswith("-"):
+            return [*paths, *arguments[position:]]
+        elif (ROOT / argument.partition("::")[0]).exists():
+            paths.append(argument)
+        else:
+            sys.exit(f"{argument!r} is neither a path nor a domain. The domains are {', '.join(list_domains())}.")
+    return paths
+
+
+def _set_up(tier: str, prerequisites: Sequence[str]) -> int:
+    """Install what the tests need, and return a non-zero status if they should not start."""
+    # Images take longest on a fresh machine, so they build while the steps that need no engine run.
+    machine = subprocess.Popen([*MACHINE, "tests", *prerequisites])
+    status = subprocess.run([sys.executable, SETUP / "virtualenv.py"], check=False).returncode
+    if not status and tier == "test":
+        status = run_checks()
+    elif not status:
+        # Otherwise the first browser test would build the console within its own timeout.
+        status = subprocess.run([sys.executable, SETUP / "console.py", "build"], check=False).returncode
+
+    # The installation is not interrupted, because that would leave apt's database locked or incomplete.
+    is_machine_ready = machine.wait() == 0
+    if status:
+        print_progress("stopped before the tests: fix the failure above")
+        return status
+    if is_machine_ready:
+        return 0
+    if os.environ.get("CI") == "true":
+        print_progress("stopped before the tests: CI must have every prerequisite")
+        return 1
+    print_progress("machine setup is incomplete: tests with missing prerequisites are skipped")
+    return 0
 
 
 def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
@@ -84,25 +125,40 @@ def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
     )
 
 
-def _allow_missing_engine() -> bool:
-    """Let a developer without Docker run the other tests. In CI a missing prerequisite is a failure."""
-    print_progress("machine setup failed: tests with missing prerequisites are skipped")
-    return os.environ.get("CI") != "true"
+def _run_tier(tier: str, arguments: Sequence[str]) -> int:
+    """Run the stages of a tier in order. After a failed unit test, the later stage does not start."""
+    statuses = []
+    for stage in STAGES[tier]:
+        print_progress(f"tests   tier {tier}, stage {stage}")
+        status = _run_stage(tier, stage, arguments)
+        if status == NO_TESTS_SELECTED:
+            continue
+        # A status other than 1 means an interruption or a usage error.
+        if status and (stage == "unit" or status != 1):
+            return status
+        statuses.append(status)
+    if not statuses:
+        print_progress(f"no test of the tier {tier} matches; CONTRIBUTING.md says which tier has which tests")
+        return NO_TESTS_SELECTED
+    return max(statuses)
 
 
-def _run_tests(tier: str, arguments: Sequence[str]) -> int:
+def _run_stage(tier: str, stage: str, arguments: Sequence[str]) -> int:
     # Without bytecode, every node that a test starts would compile all modules again.
-    environment = {k: v for k, v in os.environ.items() if k != "PYTHONDONTWRITEBYTECODE"}
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     host = subprocess.run([*MACHINE, "host"], capture_output=True, text=True, check=False)
     if host.returncode == 0:
         environment["DOCKER_HOST"] = host.stdout.strip()
-    color = ["--color=no"] if os.environ.get("CI") == "true" else []
-    # The tests of a file share a node, so a file stays on one process. Unit tests are CPU-bound; the others wait a
-    # lot, so a third process helps on two cores. A fourth causes timeouts. `ARGS="-n 0"` overrides this.
-    # A single journey fills two cores.
-    parallel = ["-n", {"quick": "2", "journeys": "0"}.get(tier, "3"), "--dist", "loadfile", "--no-loadscope-reorder"]
-    options = ["-q", "-ra", "--durations=10", f"--tier={tier}", *parallel, *color]
+
+    options = ["-q", "-ra", "--durations=10", f"--tier={tier}", f"--stage={stage}"]
+    # The tests of a file share fixtures, so a file stays on one process.
+    options += ["-n", str(PROCESSES[stage]), "--dist=loadfile", "--no-loadscope-reorder"]
+    if os.environ.get("CI") == "true":
+        options.append("--color=no")
+    if stage != STAGES[tier][0] and any(argument.startswith("--cov") for argument in arguments):
+        options.append("--cov-append")
     argv = [str(PROGRAMS / "python"), "-m", "pytest", *options, *arguments]
+
     # The tests restore SIGHUP, so under `nohup` only a session of their own protects them from a hangup. They end
     # with this process, because `run` kills its child on an exception.
     is_detached = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN

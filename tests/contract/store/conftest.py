@@ -38,7 +38,7 @@ def migrated_template(postgres: str) -> str:
     return "migrated"
 
 
-@pytest.fixture(params=["sqlite", "postgresql"])
+@pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.needs("postgresql"))])
 def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     """Create an empty database. A test with `store` gets a copy of the schema, because migrations are slow."""
     has_schema = "store" in request.fixturenames

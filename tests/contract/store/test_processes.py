@@ -20,7 +20,9 @@ from workers.adapters.process import require_same_node
 from workers.process import leadership
 from workers.process.leadership import Leadership
 
-on_postgresql = pytest.mark.parametrize("url", ["postgresql"], indirect=True)
+on_postgresql = pytest.mark.parametrize(
+    "url", [pytest.param("postgresql", marks=pytest.mark.needs("postgresql"))], indirect=True
+)
 
 
 class Link(SqlProcessRepository):

@@ -20,8 +20,6 @@ from tests.contract.store.builders import GIT, ManualClock, begin_input, lease, 
 from tests.support.migrations import ADD_COLUMN, add_migration, read_revision
 from tests.support.postgres import reset_database
 
-pytestmark = pytest.mark.slow
-
 
 def read_rows(connection: Connection) -> dict[str, list[str]]:
     changed = ("apps", "change_log", "installation", "volumes")

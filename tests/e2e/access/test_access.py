@@ -15,8 +15,6 @@ from tests.support.node.engine import find_container
 from tests.support.node.harness import HTTP, NodeProcess, run_node
 from tests.support.providers.docker_engine import exec_output, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
@@ -24,6 +22,7 @@ def engine(docker_url: str) -> Iterator[docker.APIClient]:
         yield client
 
 
+@pytest.mark.main_path
 @pytest.mark.parametrize(
     ("headers", "status", "code", "where"),
     [
@@ -52,12 +51,14 @@ def test_rejects_requests_without_token_or_from_foreign_origins(
         assert running.token not in answer.text
 
 
+@pytest.mark.main_path
 def test_cli_reports_invalid_token(running: NodeProcess) -> None:
     refused = running.cli("--json", "--token", "wrong", "apps", "ls")
     assert refused.code == 3
     assert json.loads(refused.err)["error"]["code"] == "Unauthorized"
 
 
+@pytest.mark.main_path
 def test_container_cannot_reach_node_ports(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -84,7 +85,6 @@ def test_container_cannot_reach_node_ports(
     assert [f"{host}:{port}" for host in hosts for port in ports if answers(host, port)] == []
 
 
-@pytest.mark.slow
 def test_container_needs_token_when_node_listens_on_all_addresses(
     docker_url: str, tmp_path: Path, engine: docker.APIClient
 ) -> None:

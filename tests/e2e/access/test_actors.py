@@ -4,12 +4,9 @@ import json
 from pathlib import Path
 
 import docker
-import pytest
 
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, until
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 COMPONENT = worker("idle", stop_grace_period="1s")
 

@@ -12,8 +12,6 @@ from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.node.tasks import describe_script, submit, wait_for_end
 from tests.support.node.temporal_cli import Workstation
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

@@ -2,14 +2,10 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.integration.sources.test_git import Repo
 from tests.integration.sources.test_git_lfs import BASIC, TOKEN, run_server
 from tests.support.node.harness import run_node
 from tests.support.ports import find_free_port
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 DOCKERFILE = 'FROM busybox:stable\nCOPY . /src\nEXPOSE 8080\nCMD ["httpd", "-f", "-p", "8080", "-h", "/src"]\n'
 MANIFEST = "components:\n  web: {root: ., ports: 8080, health: none, stop_grace_period: 0s}\n"

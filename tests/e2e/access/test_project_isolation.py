@@ -25,8 +25,6 @@ from tests.support.node.tasks import IMAGE, describe_script, get_task, read_outp
 from tests.support.providers.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
 from tests.support.users import add_user_over_http, bearer
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 BUILT = "components:\n  web: {dockerfile: Dockerfile, kind: worker, health: none, resources: {memory: 16Mi}}\n"
 SLEEP = 'CMD ["sleep", "1000000"]\n'
 

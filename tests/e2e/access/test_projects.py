@@ -4,15 +4,12 @@ import json
 from pathlib import Path
 
 import httpx
-import pytest
 
 from tests.support.node.busybox import application, server
 from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import NodeProcess
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.users import add_user_over_http, bearer
-
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 
 def test_two_users_deploy_to_their_own_projects(running: NodeProcess, repositories: Path) -> None:

@@ -6,14 +6,11 @@ from pathlib import Path
 from typing import Any
 
 import httpx
-import pytest
 
 from tests.support.node.busybox import application, component, server
 from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import HTTP, NodeProcess, until
 from tests.support.node.tasks import MIB
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 COUNT_STARTS = "sh -c 'printf x >> /data/index.html && exec httpd -f -p 8080 -h /data'"
 

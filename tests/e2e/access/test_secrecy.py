@@ -22,8 +22,6 @@ from tests.support.ports import find_free_port
 from tests.support.providers.docker_engine import IMAGE
 from workers.node import utc_now
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 USER_SECRET = "given-by-a-person-9c41f7"
 PRINT_SECRETS = "echo generated $MADE given $GIVEN wrapped $WRAPPED"
 SECRETS = "{MADE: web/made, WRAPPED: web/made, GIVEN: }"
@@ -121,6 +119,7 @@ def text(done: CommandResult) -> bytes:
     return (done.out + done.err).encode()
 
 
+@pytest.mark.main_path
 def test_no_secret_is_anywhere_but_in_its_container(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -159,7 +158,6 @@ async def read_stored_secrets(node: NodeProcess) -> dict[str, str]:
     return found
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 async def test_no_history_holds_a_credential(tmp_path: Path, docker_url: str) -> None:
     require_restic()
@@ -198,7 +196,6 @@ async def test_no_history_holds_a_credential(tmp_path: Path, docker_url: str) ->
     assert [(name, run) for value, name in secrets.items() for run in find_secrets(histories, [value])] == []
 
 
-@pytest.mark.slow
 def test_restarted_node_still_redacts_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -219,7 +216,6 @@ def test_restarted_node_still_redacts_secrets(
     assert find_secrets(files(running), values) == []
 
 
-@pytest.mark.slow
 def test_health_check_output_is_redacted(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"sick-{running.name}"
     check = ["sh", "-c", "echo I know $MADE; test ! -e /tmp/sick"]

@@ -5,14 +5,11 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
-import pytest
-
 from iarnet.cli.exit_codes import EXIT_REJECTED
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess
 from tests.support.users import PASSWORD, add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 APP = "revoked-streams"
 
 

@@ -12,7 +12,7 @@ from iarnet.analysis.service import proto_mapping, response_parser
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import Repository, example
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.main_path
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE, exec_output, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = pytest.mark.main_path
 
 COMPOSE = f"""
 services:

@@ -12,7 +12,7 @@ from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import Repository, example
 from tests.support.providers.docker_engine import exclusive_app_name
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
+pytestmark = pytest.mark.release
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from websockets.sync.client import connect
 from tests.support.node.harness import HTTP, NodeProcess
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 ENTRY = "import os\nos.environ.setdefault('DJANGO_SETTINGS_MODULE', 'lab.settings')\n"
 SETTINGS = """import os

@@ -13,8 +13,6 @@ from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import example, repository
 from tests.support.providers.docker_engine import IMAGE, exclusive_app_name
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture
 def app() -> Iterator[str]:
@@ -22,6 +20,7 @@ def app() -> Iterator[str]:
         yield name
 
 
+@pytest.mark.main_path
 def test_deploys_updates_stops_and_deletes_from_git_url(
     app: str, running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -48,7 +47,6 @@ def test_deploys_updates_stops_and_deletes_from_git_url(
     assert running.cli("status", app).code == 4
 
 
-@pytest.mark.slow
 def test_corrects_wrongly_detected_port(running: NodeProcess, repositories: Path) -> None:
     """The observed port replaces an assumed one, and is stored until the user overrides it."""
     app = f"elsewhere-{running.name}"

@@ -14,7 +14,6 @@ from tests.unit.analysis.engine.test_first_try_builds import DOCKERFILE
 
 __all__ = ["engine"]  # a fixture
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 TOKEN, ROTATED = "tok12345", "rotated-token-8d27"
 
@@ -33,6 +32,7 @@ def store_secret(node: NodeProcess, name: str, value: str) -> None:
     node.api("PUT", f"/api/v1/secrets/{name}", {"value": value}).raise_for_status()
 
 
+@pytest.mark.main_path
 def test_settings_reach_the_dockerfile(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     """Case build-settings, with a step that prints the secret."""
     app, dockerfile = f"case-{running.name}", f'{DOCKERFILE}RUN echo "printed $NPM_TOKEN"\nSTOPSIGNAL SIGKILL\n'
@@ -63,7 +63,6 @@ def test_settings_reach_the_dockerfile(running: NodeProcess, repositories: Path,
     assert find_secrets(visible | files(running), [TOKEN, ROTATED]) == []
 
 
-@pytest.mark.slow
 def test_install_step_of_a_generated_dockerfile_gets_them(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:

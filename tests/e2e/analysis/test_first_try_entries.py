@@ -12,8 +12,6 @@ from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import NodeProcess, run_node
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 PACKAGE = {"package.json": '{"name": "shop", "main": "index.js"}'}
 
 

@@ -11,8 +11,6 @@ from tests.support.node.harness import NodeProcess, run_node
 from tests.support.node.repository import repository
 from tests.unit.analysis.engine.test_first_try_omissions import CELERY, FLASK, STORE, UV_ROOT, below
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture(scope="module")
 def running(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

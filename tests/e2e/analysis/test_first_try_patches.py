@@ -3,12 +3,9 @@
 from pathlib import Path
 
 import httpx
-import pytest
 
 from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import repository
-
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 GO_SERVER = """\
 package main

@@ -15,8 +15,6 @@ from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 PAGES = f"FROM {IMAGE}\nRUN mkdir /www && echo hello > /www/index.html\n"
 ONE_OFF = f"""services:
   web:
@@ -88,6 +86,7 @@ def get_states(running: NodeProcess, app: str) -> dict[str, str]:
     return {each["name"]: each["state"] for each in running.api("GET", f"/api/v1/apps/{app}").json()["components"]}
 
 
+@pytest.mark.main_path
 def test_one_off_service_runs_once(running: NodeProcess, app: str, tmp_path: Path, docker_url: str) -> None:
     """Case `one-off-service`, with one that ends after the deployment and a worker that exits with 0 when stopped."""
     import_files(running, app, tmp_path, {"compose.yaml": ONE_OFF, "Dockerfile": f"{PAGES}EXPOSE 8080\n"})
@@ -106,7 +105,6 @@ def test_one_off_service_runs_once(running: NodeProcess, app: str, tmp_path: Pat
     assert running.api("GET", f"/api/v1/apps/{app}").json()["status"] == "running"
 
 
-@pytest.mark.slow
 def test_daemonizing_server_gets_a_hint(running: NodeProcess, app: str, tmp_path: Path) -> None:
     """Case `daemonizes-no-hint`."""
     dockerfile = f'{PAGES}EXPOSE 8080\nCMD ["httpd", "-p", "8080", "-h", "/www"]\n'
@@ -119,7 +117,6 @@ def test_daemonizing_server_gets_a_hint(running: NodeProcess, app: str, tmp_path
     assert httpx.get(running.address(app)).text == "hello\n"
 
 
-@pytest.mark.slow
 def test_inferred_check_requests_one_page(running: NodeProcess, app: str, tmp_path: Path) -> None:
     """Case `probe-counts-as-visit`. The health check and the smoke test each request the page once."""
     files = {"Procfile": "web: python app.py\n", "requirements.txt": "", "app.py": COUNTER}
@@ -131,7 +128,6 @@ def test_inferred_check_requests_one_page(running: NodeProcess, app: str, tmp_pa
     assert [httpx.get(running.address(app)).text for _ in range(2)] == ["visit 1\n", "visit 2\n"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "declared", ["EXPOSE 8080\n", "EXPOSE 8080\nHEALTHCHECK CMD true\n"], ids=["http", "command"]
 )
@@ -148,7 +144,6 @@ def test_loopback_server_fails_with_a_working_hint(
     assert httpx.get(running.address(app)).text == "hello\n"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("host", ["0.0.0.0", "127.0.0.1"])
 def test_unknown_server_gets_an_address(running: NodeProcess, app: str, tmp_path: Path, host: str) -> None:
     script = 'RUN echo \'exec httpd -f -p $HOST:$((3000 + 1)) -h /www\' > /run.sh\nCMD ["sh", "/run.sh"]\n'
@@ -165,7 +160,6 @@ def test_unknown_server_gets_an_address(running: NodeProcess, app: str, tmp_path
     assert running.instances(app) == before
 
 
-@pytest.mark.slow
 def test_declared_port_is_not_replaced(running: NodeProcess, app: str, tmp_path: Path) -> None:
     compose = 'services:\n  web: {build: ., ports: ["8080"]}\n'
     script = 'RUN echo \'exec httpd -f -p $((3000 + 1)) -h /www\' > /run.sh\nCMD ["sh", "/run.sh"]\n'

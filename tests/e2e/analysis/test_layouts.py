@@ -8,8 +8,6 @@ import pytest
 from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 PYTHON = """import json
 from flask import Flask
 

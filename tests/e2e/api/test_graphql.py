@@ -6,15 +6,12 @@ from pathlib import Path
 from typing import Any
 
 import httpx
-import pytest
 from websockets.asyncio.client import connect
 
 from tests.support.graphql_client import convert_rest, fetch, open_socket, select_all
 from tests.support.node.busybox import SERVE, application, render_manifest, server, worker
 from tests.support.node.harness import NodeProcess
 from tests.support.users import bearer
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 APP = "graphql-shop"
 COUNTER = worker("counter", "sh -c 'for i in `seq 100000`; do echo $i; sleep 0.1; done'")

@@ -15,8 +15,6 @@ from tests.support.node.busybox import SERVE, application, render_manifest, serv
 from tests.support.node.harness import NodeProcess
 from tests.support.users import add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 APP = "assisted"
 BROKEN = "sh -c 'echo the ledger is missing >&2; exit 3'"
 
@@ -37,7 +35,6 @@ def read_state(node: NodeProcess) -> list[Any]:
     return [node.api("GET", f"/api/v1/apps/{APP}/{path}").raise_for_status().json() for path in paths]
 
 
-@pytest.mark.slow
 async def test_deploys_and_rolls_back(running: NodeProcess, repositories: Path) -> None:
     app, source = "assisted-shop", application(repositories / "shop", server())
     async with start_server(running, "--allow-writes") as assistant:
@@ -73,6 +70,7 @@ async def test_deploys_and_rolls_back(running: NodeProcess, repositories: Path) 
         assert (await call_failing_tool(assistant, "deploy_app", app=app))["code"] == "Forbidden"
 
 
+@pytest.mark.main_path
 async def test_diagnoses_a_failed_deployment(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / APP, server(command=BROKEN))
     assert running.cli("deploy", source.url, "--name", APP, "--on-failure", "hold").code != 0
@@ -98,7 +96,6 @@ async def test_diagnoses_a_failed_deployment(running: NodeProcess, repositories:
     assert read_state(running) == before
 
 
-@pytest.mark.slow
 def test_writes_only_the_protocol_to_stdout(tmp_path: Path) -> None:
     """The SDK's client skips lines that it cannot parse, so this test reads them itself. No node is running."""
     hello = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}

@@ -16,8 +16,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.leftovers import find_leaks
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 ALLOWED = {"IARNET_GIT__ALLOW_HTTP": "true", "IARNET_GIT__ALLOW_PRIVATE_HOSTS": "true"}
 
 

@@ -24,7 +24,7 @@ from tests.support.node.tasks import describe_script, submit
 from tests.support.users import add_user_over_http, bearer
 
 # The first test of each language generates and compiles its SDK.
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.timeout(900), pytest.mark.release]
 
 GREETER = "sh -c 'trap exit TERM; echo hello; sleep 1000000 & wait'"
 COUNTER = "sh -c 'trap exit TERM; seq 1000000 | while read n; do echo $n; usleep 40000; done & wait'"

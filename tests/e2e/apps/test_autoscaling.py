@@ -12,8 +12,6 @@ from tests.support.node.busybox import application, server
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.load import generate_load
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 SERVE_HOST_NAME = "sh -c 'mkdir -p /tmp/w && hostname > /tmp/w/index.html && exec httpd -f -p 8080 -h /tmp/w'"
 ECHO_REQUEST = 'printf "HTTP/1.0 200 OK\\r\\n\\r\\n"; while read -r line && [ ${#line} -gt 1 ]; do echo "$line"; done'
 ALWAYS = "* * * * *;1h"

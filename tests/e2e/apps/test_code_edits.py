@@ -5,7 +5,6 @@ from pathlib import Path
 
 import docker
 import httpx
-import pytest
 
 from tests.support.node.harness import run_node, until
 from tests.support.node.repository import repository
@@ -14,7 +13,6 @@ from tests.support.providers.docker_engine import IMAGE
 DOCKERFILE = f'FROM {IMAGE}\nCOPY index.html /www/\nEXPOSE 8080\nCMD ["httpd", "-f", "-p", "8080", "-h", "/www"]\n'
 
 
-@pytest.mark.slow
 def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
     upstream = repository(tmp_path / "edited", **{"Dockerfile": DOCKERFILE, "index.html": "upstream"})
     with run_node(tmp_path / "node", docker_url) as node:

@@ -11,7 +11,7 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 from tests.support.ports import find_free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 WEB = """\
 components:

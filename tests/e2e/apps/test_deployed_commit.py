@@ -2,12 +2,8 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.node.busybox import application, render_manifest, worker
 from tests.support.node.harness import NodeProcess
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def test_deployments_print_their_commit(running: NodeProcess, repositories: Path) -> None:

@@ -3,14 +3,11 @@
 from pathlib import Path
 
 import httpx
-import pytest
 
 from tests.support.node.busybox import application, render_manifest, server, worker
 from tests.support.node.command_line import CommandResult, run_cli
 from tests.support.node.harness import NodeProcess
 from tests.support.users import add_user_over_http
-
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 
 def test_commands_find_the_application_of_the_directory(running: NodeProcess, tmp_path: Path) -> None:

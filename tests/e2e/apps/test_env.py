@@ -2,15 +2,11 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.e2e.access.test_secrecy import collect_histories, collect_output, files, find_secrets
 from tests.support.node.busybox import application, render_manifest, server, worker
 from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 PASSWORD, ROTATED, TOKEN = "first pa$$word-51c7", "second-password-93e2", "token-value-7a10"
 COMPOSE = f"""\

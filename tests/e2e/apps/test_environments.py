@@ -19,8 +19,6 @@ from tests.support.ports import find_free_port
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.webhooks import DELETED, Webhook, build_pull_request, build_push
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 HTTP_PORT, HTTPS_PORT = find_free_port(), find_free_port()
 DOCKERFILE = f"FROM {IMAGE}\nCOPY index.html /pages/index.html\n"
 

@@ -22,8 +22,6 @@ from tests.support.node.repository import repository
 from tests.support.node.socket_proxy import proxy_docker_socket
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 SLOW = "sh -c 'while ! test -e /tmp/go; do sleep 0.1; done; exec httpd -f -p 8080 -h /tmp'"
 
 

@@ -17,8 +17,6 @@ from tests.support.node.engine import find_container
 from tests.support.node.harness import NodeProcess, until
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
@@ -61,6 +59,7 @@ def deploy(node: NodeProcess, folder: Path, app: str, *components: tuple[str, st
     return node.instances(app)
 
 
+@pytest.mark.main_path
 def test_restarts_killed_container_in_place(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -75,6 +74,7 @@ def test_restarts_killed_container_in_place(
     assert httpx.get(running.address("killed")).text == "ok\n"
 
 
+@pytest.mark.main_path
 def test_recreates_removed_container(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     before = deploy(running, repositories, "gone", server(), worker("other"))
     engine.remove_container(find_container(engine, "iarnet-gone-web-r1-0"), force=True)
@@ -89,7 +89,6 @@ def test_recreates_removed_container(running: NodeProcess, repositories: Path, e
     assert httpx.get(running.address("gone")).text == "ok\n"
 
 
-@pytest.mark.slow
 def test_healing_does_not_deploy_newer_commit(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -103,7 +102,6 @@ def test_healing_does_not_deploy_newer_commit(
     assert httpx.get(running.address("older")).text == "ok\n"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["stopped", "failing"])
 def test_restarts_unresponsive_instance(
     running: NodeProcess, repositories: Path, engine: docker.APIClient, how: str
@@ -130,7 +128,6 @@ def test_restarts_unresponsive_instance(
     assert [line for line in journal if f'"{app}/web/' in line and "eject_unhealthy" in line], "the gateway found it"
 
 
-@pytest.mark.slow
 def test_crash_loop_degrades_application_and_recovers(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -158,7 +155,6 @@ def test_crash_loop_degrades_application_and_recovers(
     assert running.api("GET", "/api/v1/apps/loop").json()["status"] == "running"
 
 
-@pytest.mark.slow
 def test_pending_change_does_not_block_healing(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -179,7 +175,6 @@ def test_pending_change_does_not_block_healing(
     assert sorted(running.instances("waits")) == ["iarnet-waits-other-r1-0", "iarnet-waits-web-r1-0"]
 
 
-@pytest.mark.slow
 def test_heals_failures_that_happened_while_node_was_down(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -198,7 +193,6 @@ def test_heals_failures_that_happened_while_node_was_down(
     assert httpx.get(running.address("down")).text == "ok\n"
 
 
-@pytest.mark.slow
 def test_completed_job_is_not_restarted(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     job = component("migrate", "sh -c 'echo done'", kind="job", health="none")
     deploy(running, repositories, "jobs", job, worker("after", needs="[migrate]"))
@@ -211,7 +205,6 @@ def test_completed_job_is_not_restarted(running: NodeProcess, repositories: Path
     assert engine.inspect_container(find_container(engine, "iarnet-jobs-migrate-r1-0"))["State"] == ended
 
 
-@pytest.mark.slow
 def test_pruned_job_is_not_rerun(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     """`docker system prune` removes exited containers."""
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")

@@ -18,8 +18,6 @@ from tests.support.node.engine import find_container
 from tests.support.node.harness import NodeProcess, until
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 WEB = "  web: {kind: web, build: {context: .}, ports: [8080], publish: true, health: {type: tcp}%s}\n"
 # The last step runs as the user of the tests, who can then reach its files through /proc.
 DOCKERFILE = f"""FROM {IMAGE}
@@ -87,6 +85,7 @@ def list_containers(engine: docker.APIClient, app: str) -> dict[str, Any]:
     return {each["Labels"]["iarnet.name"].removeprefix(f"iarnet-{app}-"): each["State"] for each in found}
 
 
+@pytest.mark.main_path
 def test_heals_crashed_and_removed_instances_during_a_build(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -106,7 +105,6 @@ def test_heals_crashed_and_removed_instances_during_a_build(
     running.ok("apps", "rm", blocked.app, "--yes", "--delete-data")
 
 
-@pytest.mark.slow
 def test_heals_what_failed_while_the_node_was_down_during_a_build(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:

@@ -24,8 +24,6 @@ from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
 from tools.cluster.engines import create_engine, ensure_template
 
-pytestmark = pytest.mark.slow
-
 KEPT_IMAGES, KEPT_COMMITS = 3, 5
 SERVE = 'CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]\n'
 # The node has no route to the containers on `rack`, so the health check is a command.

@@ -9,13 +9,10 @@ from contextlib import suppress
 from pathlib import Path
 
 import httpx
-import pytest
 
 from tests.support.node.harness import PROGRAMS, NodeProcess
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def render_service(name: str, page: str, field: str) -> str:

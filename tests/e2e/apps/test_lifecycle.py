@@ -13,8 +13,6 @@ from tests.support.node.harness import HTTP, PROGRAMS, NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 def test_failed_migration_keeps_the_previous_revision(running: NodeProcess, repositories: Path) -> None:
     app = f"migrate-{running.name}"

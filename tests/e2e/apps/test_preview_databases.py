@@ -16,7 +16,7 @@ from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.repository import Repository
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 
 @pytest.fixture(scope="module")

@@ -16,8 +16,6 @@ from tests.support.node.topology import Topology
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.webhooks import Webhook, build_push
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 WITHIN_S = 180
 DOCKERFILE = f'FROM {IMAGE}\nCOPY index.html /pages/\nCMD ["httpd", "-f", "-p", "8080", "-h", "/pages"]\n'
 COMPONENT = """  {name}:

@@ -14,8 +14,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.socket_proxy import SocketProxy, proxy_docker_socket
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:

@@ -15,8 +15,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.load import generate_load
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 GREET = "sh -c 'mkdir -p /tmp/p && echo {word} > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p'"
 BREAK = "sh -c 'sleep {late}; exit 3'"
 PER_S = 100

@@ -13,8 +13,6 @@ from tests.support.node.harness import HTTP, NodeProcess
 from tests.support.node.repository import Repository, repository
 from tests.support.release_phase import check_release_phase
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 _MANAGE = """
 import os, sys
 from django.core.management import execute_from_command_line
@@ -108,11 +106,11 @@ def create_django_project(directory: Path) -> Repository:
     )
 
 
+@pytest.mark.main_path
 def test_commands_run_once_and_never_on_a_rollback(running: NodeProcess, repositories: Path) -> None:
     check_release_phase(running.cli, repositories / "released")
 
 
-@pytest.mark.slow
 def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProcess, repositories: Path) -> None:
     def count_runs() -> str:
         return HTTP.get(f"{running.address('lab', 'web')}/runs").text
@@ -154,7 +152,6 @@ def test_django_with_a_procfile_is_migrated_once_per_revision(running: NodeProce
     assert ("external database" in current.out + current.err, count_runs()) == (False, "3")
 
 
-@pytest.mark.slow
 def test_restore_of_an_older_backup_is_migrated_and_keeps_the_signing_key(
     running: NodeProcess, repositories: Path
 ) -> None:
@@ -183,7 +180,6 @@ def test_restore_of_an_older_backup_is_migrated_and_keeps_the_signing_key(
     assert read("runs", "key") == ["1", key]
 
 
-@pytest.mark.slow
 def test_restore_of_a_resource_runs_the_release_command_of_its_client(
     running: NodeProcess, repositories: Path
 ) -> None:
@@ -205,7 +201,6 @@ def test_restore_of_a_resource_runs_the_release_command_of_its_client(
     assert redis("get runs") == "11"
 
 
-@pytest.mark.slow
 def test_failure_offers_the_documented_setup_command(running: NodeProcess, repositories: Path) -> None:
     """The analysis does not recognize the SQLite file by its name, so the release phase has to find it."""
     source = repository(

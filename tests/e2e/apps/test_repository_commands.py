@@ -8,9 +8,8 @@ import pytest
 from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import example, repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
-
+@pytest.mark.main_path
 def test_branches_lists_branches_and_tags(running: NodeProcess, tmp_path: Path) -> None:
     source = repository(tmp_path / "source", README="text")
     for words in (("branch", "-m", "trunk"), ("branch", "feature/cart"), ("tag", "v1")):
@@ -24,7 +23,6 @@ def test_branches_lists_branches_and_tags(running: NodeProcess, tmp_path: Path) 
     assert "[RepositoryNotFound]" in running.cli("apps", "branches", f"{source.url}-missing").err
 
 
-@pytest.mark.slow
 def test_export_names_the_overrides_that_the_file_does_not_replace(running: NodeProcess, tmp_path: Path) -> None:
     source = example("shop", tmp_path)
     running.ok("apps", "import", source.url, "--name", "exported")

@@ -14,8 +14,6 @@ from tests.support.node.temporal_cli import Workstation
 from tests.support.node.temporal_client import connect_client
 from tests.support.resets import Run, get_latest_run, list_reset_points, reset_run
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 GREETER = """
 services:
   web:
@@ -34,6 +32,7 @@ def laptop(running: NodeProcess, tmp_path: Path) -> Workstation:
     return workstation
 
 
+@pytest.mark.main_path
 def test_cli_shows_the_failure_and_retries_the_same_commit(
     running: NodeProcess, laptop: Workstation, repositories: Path
 ) -> None:
@@ -52,6 +51,7 @@ def test_cli_shows_the_failure_and_retries_the_same_commit(
     assert (retry["cause"], retry["actor"]) == ("retry", "temporal-client")
 
 
+@pytest.mark.main_path
 def test_reset_retries_a_first_import(running: NodeProcess, laptop: Workstation, repositories: Path) -> None:
     request = f'{{"app": "unborn", "git": {{"url": "{(repositories / "unborn").as_uri()}"}}}}'
     start = ("--type", "DeployApp", "-t", "iarnet", "-w", "change.unborn", "--input", request)
@@ -62,6 +62,7 @@ def test_reset_retries_a_first_import(running: NodeProcess, laptop: Workstation,
     assert HTTP.get(running.address("unborn")).text == "ok\n"
 
 
+@pytest.mark.main_path
 def test_reset_does_not_terminate_a_running_change(
     running: NodeProcess, laptop: Workstation, repositories: Path
 ) -> None:
@@ -77,7 +78,6 @@ def test_reset_does_not_terminate_a_running_change(
     assert running.wait_for_run(later)["status"] == "succeeded"
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 async def test_no_reset_repeats_a_deletion_or_a_restore(running: NodeProcess, repositories: Path) -> None:
     async def run(workflow_id: str, *command: str) -> None:

@@ -12,8 +12,6 @@ from tests.support.node.load import generate_load
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 SERVE_HOSTNAME = "sh -c 'mkdir -p /tmp/www && hostname > /tmp/www/index.html && exec httpd -f -p 8080 -h /tmp/www'"
 COUNT_STARTS = "sh -c 'printf x >> /data/index.html && exec httpd -f -p 8080 -h /data'"
 
@@ -33,6 +31,7 @@ def list_deployments(node: NodeProcess, app: str) -> list[tuple[str, str]]:
     return [(each["cause"], each["status"]) for each in found]
 
 
+@pytest.mark.main_path
 def test_restart_of_a_single_replica_drops_no_request(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "single", server(command=SERVE_HOSTNAME), worker("other"))
     running.ok("deploy", source.url, "--name", "single")
@@ -44,7 +43,6 @@ def test_restart_of_a_single_replica_drops_no_request(running: NodeProcess, repo
     assert list_deployments(running, "single") == [("restart", "succeeded"), ("deploy", "succeeded")]
 
 
-@pytest.mark.slow
 def test_requests_wait_for_a_component_that_stops_first(running: NodeProcess, repositories: Path) -> None:
     job = component("seed", "'true'", kind="job", health="none")
     source = application(repositories / "stateful", server(command=COUNT_STARTS, volumes="{data: /data}"), job)
@@ -58,7 +56,6 @@ def test_requests_wait_for_a_component_that_stops_first(running: NodeProcess, re
     expect_cli_error(running, "apps", "restart", "stateful", "-c", "absent", code="NotFound", status=4)
 
 
-@pytest.mark.slow
 def test_restart_applies_secrets_but_no_commit_and_keeps_the_rollback_target(
     running: NodeProcess, repositories: Path
 ) -> None:
@@ -94,7 +91,6 @@ def test_restart_applies_secrets_but_no_commit_and_keeps_the_rollback_target(
     running.ok("apps", "rm", app, "--yes", "--delete-data")
 
 
-@pytest.mark.slow
 def test_failed_restart_is_reported_and_keeps_the_old_instances(running: NodeProcess, repositories: Path) -> None:
     """`guest` starts only while `host` serves a file."""
     guest = worker("guest", "sh -c 'wget -O- http://host:8080/index.html && exec sleep 1000000'", needs="[host]")
@@ -114,7 +110,6 @@ def test_failed_restart_is_reported_and_keeps_the_old_instances(running: NodePro
     until(lambda: running.api("GET", run["follow"]).json()["status"] == "succeeded", "the restart has ended")
 
 
-@pytest.mark.slow
 def test_incomplete_deployment_is_not_restarted(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "partial", server())
     running.ok("deploy", source.url, "--name", "partial")

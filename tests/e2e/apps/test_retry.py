@@ -12,8 +12,6 @@ from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import Repository, repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo reading the ledger; echo the ledger is torn >&2; exit 1'"
 SILENT = "sleep 3600"
@@ -67,7 +65,6 @@ def other_containers(running: NodeProcess, app: str) -> dict[str, set[str]]:
     return {component: ids for component, ids in running.containers(app).items() if component != "api"}
 
 
-@pytest.mark.slow
 def test_exited_component_is_explained_and_retry_resumes(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -111,6 +108,7 @@ def test_exited_component_is_explained_and_retry_resumes(
     assert list_engine_objects(docker_url, "torn") == []
 
 
+@pytest.mark.main_path
 def test_retry_with_override_changes_only_that_component(running: NodeProcess, repositories: Path) -> None:
     source = create_source(repositories / "silent", SILENT)
     failed = running.cli("deploy", source.url, "--name", "silent")
@@ -136,6 +134,7 @@ def test_retry_with_override_changes_only_that_component(running: NodeProcess, r
     assert other_containers(running, "silent") == kept
 
 
+@pytest.mark.main_path
 def test_a_failed_second_revision_is_rolled_back_to_the_same_address(
     running: NodeProcess, repositories: Path
 ) -> None:
@@ -171,7 +170,6 @@ def test_a_failed_second_revision_is_rolled_back_to_the_same_address(
     assert "stop" in refused.err
 
 
-@pytest.mark.slow
 def test_a_replaced_component_comes_back_when_a_later_one_fails(running: NodeProcess, repositories: Path) -> None:
     """`web` is replaced before `api` fails, so the rollback must restore it at the same address."""
     source = create_source(repositories / "undo", GOOD)
@@ -191,7 +189,6 @@ def test_a_replaced_component_comes_back_when_a_later_one_fails(running: NodePro
     assert running.api("GET", "/api/v1/apps/undo").json()["revision"] == 1
 
 
-@pytest.mark.slow
 def test_a_cancelled_first_deployment_leaves_nothing(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -212,7 +209,6 @@ def test_a_cancelled_first_deployment_leaves_nothing(
     assert set(running.containers("slow")) == {"data", "api", "web"}
 
 
-@pytest.mark.slow
 def test_cancelled_second_revision_restores_the_first(running: NodeProcess, repositories: Path) -> None:
     source = create_source(repositories / "second", GOOD)
     running.ok("deploy", source.url, "--name", "second", "--set", "api.env.MODE=first")
@@ -251,7 +247,6 @@ def _status(running: NodeProcess, workflow_id: str) -> str:
     return str(answer["workflowExecutionInfo"]["status"])
 
 
-@pytest.mark.slow
 def test_following_a_hint_does_not_deploy_other_changes(running: NodeProcess, repositories: Path) -> None:
     def version() -> str:
         return httpx.get(running.address("advice")).text.strip()

@@ -2,13 +2,9 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.data.backups import require_restic
 from tests.support.node.harness import HTTP, run_node, until
 from tests.support.node.repository import repository
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 _MANIFEST = """
 rollout: {strategy: canary, steps: [50], interval: 1h}

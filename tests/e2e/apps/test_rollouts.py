@@ -17,8 +17,6 @@ from tests.support.node.load import generate_load
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE, engine_url
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 WITHIN_S = 120
 KILLS = ("rollout.activated", "rollout.advanced")
 

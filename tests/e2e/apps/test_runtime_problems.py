@@ -8,10 +8,13 @@ from pathlib import Path
 from typing import Any
 
 import httpx
+import pytest
 
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
+
+pytestmark = pytest.mark.main_path
 
 ALLOCATE = "dd if=/dev/zero of=/dev/null bs=700M count=1"
 REPORT = f"#!/bin/sh\n{ALLOCATE} 2>/dev/null\nprintf 'Content-Type: text/plain\\r\\n\\r\\n%s' $?\n"

@@ -3,14 +3,10 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.support.data.backups import require_restic
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 APP = "components: {db: {kind: worker, dockerfile: Dockerfile, volumes: {data: /data}, stop_grace_period: 0s}}"
 

@@ -13,13 +13,12 @@ from tests.support.node.other_provider import OtherProvider, run_with_provider
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 
 def list_codes(node: NodeProcess, app: str) -> list[str]:
     return [each["code"] for each in node.api("GET", f"/api/v1/apps/{app}").json()["problems"]]
 
 
+@pytest.mark.main_path
 def test_problems_are_reported_until_their_remedy_is_applied(running: NodeProcess, repositories: Path) -> None:
     app, source = f"broken-{running.name}", create_broken_site(repositories / "site")
     deployed = running.ok("deploy", source.url, "--name", app)
@@ -48,6 +47,7 @@ def test_problems_are_reported_until_their_remedy_is_applied(running: NodeProces
     assert list_codes(running, app) == []
 
 
+@pytest.mark.main_path
 def test_a_failed_start_shows_its_cause_and_the_warnings(running: NodeProcess, repositories: Path) -> None:
     service = {"image": IMAGE, "ports": ["8080"], "volumes": ["/srv/measurements:/data"]}
     command = ["sh", "-c", "echo \"Error: Cannot find module 'ejs'\"; exit 1"]
@@ -59,7 +59,6 @@ def test_a_failed_start_shows_its_cause_and_the_warnings(running: NodeProcess, r
     assert failed.err.count("/srv/measurements") == 1
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("kind", ["peer", "kubernetes"])
 def test_problems_are_found_on_another_provider(

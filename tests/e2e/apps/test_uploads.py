@@ -11,8 +11,6 @@ from tests.support.node.command_line import run_cli
 from tests.support.node.harness import HTTP, NodeProcess, run_node
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 FILES = {
     "Dockerfile": "FROM busybox:stable\nCOPY . /www\nEXPOSE 80\nSTOPSIGNAL SIGKILL\nCMD httpd -f -h /www\n",
     "index.html": "first",
@@ -40,6 +38,7 @@ def run(node: NodeProcess, directory: Path, line: str, *, fails: bool = False) -
     return " ".join((done.err + done.out).split())
 
 
+@pytest.mark.main_path
 def test_directory_becomes_revisions(node: NodeProcess, tmp_path: Path) -> None:
     site = create_site(tmp_path / "My Site")
     (site / "users").symlink_to("/etc/passwd")
@@ -61,6 +60,7 @@ def test_directory_becomes_revisions(node: NodeProcess, tmp_path: Path) -> None:
     assert "first" in run(node, site, "apps code show index.html")
 
 
+@pytest.mark.main_path
 def test_oversized_directory_is_refused_before_it_is_sent(node: NodeProcess, tmp_path: Path) -> None:
     site = create_site(tmp_path / "heavy")
     (site / "videos").mkdir()
@@ -70,7 +70,6 @@ def test_oversized_directory_is_refused_before_it_is_sent(node: NodeProcess, tmp
     assert "Sending" not in refusal
 
 
-@pytest.mark.slow
 def test_source_is_replaced_only_by_name(running: NodeProcess, tmp_path: Path) -> None:
     mine, theirs = create_site(tmp_path / "ann" / "wiki"), create_site(tmp_path / "bob" / "wiki")
     (theirs / "index.html").write_text("theirs")
@@ -93,7 +92,6 @@ def test_source_is_replaced_only_by_name(running: NodeProcess, tmp_path: Path) -
         running.ok("apps", "rm", app, "--yes")
 
 
-@pytest.mark.slow
 def test_image_is_published_updated_and_rolled_back(node: NodeProcess) -> None:
     def is_nginx(app: str = "nginx") -> bool:
         return HTTP.get(node.address(app)).headers.get("server", "").startswith("nginx")
@@ -108,6 +106,7 @@ def test_image_is_published_updated_and_rolled_back(node: NodeProcess) -> None:
     assert is_nginx("stated")
 
 
+@pytest.mark.main_path
 def test_edits_of_an_upload_survive_a_change_of_settings(node: NodeProcess, tmp_path: Path) -> None:
     node.ok("deploy", "--image=nginx:stable", "--name=edited")
     (file,) = re.findall(r"\S+\.yaml", node.ok("apps", "code", "ls", "edited").out)

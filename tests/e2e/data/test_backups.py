@@ -21,8 +21,6 @@ from tests.support.node.repository import repository
 from tests.support.node.temporal_client import connect_client
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 # The program refuses to start on a volume with the file `poison`.
 NOTES = """
 components:

@@ -7,15 +7,12 @@ import subprocess
 from pathlib import Path
 
 import docker
-import pytest
 
 from tests.support.node.busybox import application, worker
 from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import PROGRAMS, NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 COMPOSE = f"""\
 services:

@@ -9,8 +9,6 @@ from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import NodeProcess, run_node, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 WITHIN_S = 240
 FAST = {"stop_grace_period": "0s"}
 DATABASE = (

@@ -12,8 +12,6 @@ from tests.support.node.harness import until
 from tests.support.node.other_provider import OtherProvider, run_with_provider
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 WITHIN_S = 180
 # A web server that asks for a password, so that the hosts need no other image than BusyBox.
 TYPE = f"""

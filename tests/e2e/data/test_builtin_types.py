@@ -10,7 +10,8 @@ from tests.support.data.resource_client.image import CLIENT_IMAGE, build_client_
 from tests.support.node.harness import NodeProcess
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.release
+
 
 APP = "type-client"
 DECLARATION = f"components: {{client: {{kind: worker, image: {CLIENT_IMAGE}, health: none}}}}"

@@ -18,8 +18,6 @@ from tests.support.node.harness import NodeProcess, run_node
 from tests.support.node.other_provider import run_with_provider
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
-
 # The database stays open, so its records are only in the write-ahead log. Its name has no extension.
 SERVER = """\
 import json, os, signal, sqlite3

@@ -15,8 +15,6 @@ from tests.support.data.resource_client.image import require_server_image
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import PROGRAMS, NodeProcess
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 IARNET = str(PROGRAMS / "iarnet")
 SQL = "CREATE TABLE t (n int);\nINSERT INTO t VALUES (4200);\nSELECT n + 42 FROM t;\n"
 SCRIPTS = {

@@ -29,8 +29,6 @@ from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.repository import repository
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 # Each transaction changes pages all over its file. It commits in `delete` first, and then in `wal`.
 WRITER = """
 import os, random, signal, sqlite3, time

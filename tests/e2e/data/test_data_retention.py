@@ -31,8 +31,6 @@ from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tools.chaos.engine_faults import PrivateDockerd
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
-
 LOCAL, SECOND = "local-docker", "second"
 SECOND_MEMORY_MIB = 256
 MARKERS = {

@@ -2,12 +2,8 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.node.harness import HTTP, NodeProcess
 from tests.support.node.repository import repository
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 PACKAGE = '{"name": "signups", "scripts": {"start": "node server.js"}, "dependencies": {"pg": "8.13.1"}}'
 SERVER = """const { Client } = require("pg");

@@ -20,8 +20,6 @@ from tests.support.node.repository import repository
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.users import add_user_over_http, bearer
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 KEY, SECRET = "the-key-of-the-target", "sk-live-4c1d7e"
 STATELESS = """
 components:

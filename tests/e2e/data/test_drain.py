@@ -3,8 +3,6 @@
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.support.node.busybox import application, server, worker
@@ -12,8 +10,6 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_networ
 from tests.support.node.harness import PROGRAMS, until
 from tests.support.node.tasks import describe_script, submit, wait_for_end, wait_for_output
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 IMAGES = (IMAGE, HELPER_IMAGE, DEFAULT_BASE_IMAGE)
 DRAIN = "/api/v1/providers/local-docker/drain"

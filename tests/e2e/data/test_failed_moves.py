@@ -3,16 +3,12 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 APP = "hoarder"
 CUSTOM_IMAGE = "volume-tools:1"

@@ -14,8 +14,6 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.harness import InstalledNode, NodeProcess, run_node, until
 from tests.support.providers.devices import configure_gpus
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker]
-
 PLUGIN_GUIDE = Path(__file__).parents[3] / "docs" / "how-to" / "write-a-resource-plugin.md"
 # It keeps a file per version. Version 3 rejects every dump, and version 4 never finishes loading one.
 NOTEBOOK = """

@@ -22,7 +22,7 @@ from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_links import link_hosts
 
 # Each move restarts the node 14 times, and a new cluster first receives three large images.
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 POSTGRES = "postgres:15"
 IMAGES = (POSTGRES, HELPER_IMAGE, DEFAULT_BASE_IMAGE)

@@ -21,7 +21,7 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import engine_url
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 SIZE, CUT = 64 << 20, 40 << 20
 

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import docker
 import httpx
-import pytest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
@@ -20,8 +19,6 @@ from tests.support.node.cluster import create_cluster, start_network, start_node
 from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 WITHIN_S = 120
 QUICK = {"stop_grace_period": "1s"}

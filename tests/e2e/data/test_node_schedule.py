@@ -13,7 +13,7 @@ from tests.support.data.backups import require_restic
 from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from tests.support.node.harness import NodeProcess, run_node, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 WITHIN_S = 120
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}

@@ -2,13 +2,9 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.data.backups import require_restic
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 # The image declares /var/lib/postgresql/data, so the data is not in the named volume.
 COMPOSE = """services:
@@ -41,7 +37,6 @@ def test_rows_survive_deployment_and_stop(running: NodeProcess, repositories: Pa
     assert query("SELECT amount FROM entries") == "42"
 
 
-@pytest.mark.slow
 def test_restored_files_get_the_current_generated_password(tmp_path: Path, docker_url: str) -> None:
     def query(sql: str) -> str:
         script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$HOSTNAME" -U postgres -Atc "$0"'

@@ -18,7 +18,7 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import Cluster, ClusterNode, create_cluster, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(3600)]
+pytestmark = pytest.mark.timeout(3600)
 
 APP, NAME, WITHIN_S = "diary", "entries", 240
 HELPER_IMAGE = "python:3.13-slim"

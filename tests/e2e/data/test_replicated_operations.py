@@ -13,7 +13,7 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import ClusterNode, create_cluster
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 
 APP, NAME, WITHIN_S = "till", "takings", 180
 HELPER_IMAGE = "python:3.13-slim"

@@ -18,7 +18,7 @@ from tests.support.node.cluster import ClusterNode, create_cluster
 from tests.support.node.harness import until
 from tools.cluster.hosts import ClusterError
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(5400)]
+pytestmark = pytest.mark.timeout(5400)
 
 FAULTS = 30
 # The name of a WAL file starts with its timeline, which every promotion increments.

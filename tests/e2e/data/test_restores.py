@@ -29,8 +29,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 # `files` records what it finds at each start. `report` shares a volume, and fails once its own has the file `broken`.
 SHARED = """
 services:

@@ -2,11 +2,7 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.node.harness import run_node, until
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 # The first check passes, which ends the start period. Each later one times out, until a restart empties /dev/shm.
 _CHECK = """#!/bin/sh

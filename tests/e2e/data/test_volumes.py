@@ -16,8 +16,6 @@ from tests.support.node.repository import repository
 from tests.support.node.threaded_relay import run_relay
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
-
 # Appends $MODE at every start and a dot at every clean stop, so the file also shows whether two instances overlapped.
 COUNT_STARTS = (
     "sh -c 'cd /lib/store/data; trap \"echo . >> starts; exit\" TERM; echo $MODE >> starts; sleep 1000000 & wait'"

@@ -19,8 +19,6 @@ from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
-
 SCANS = """\
 from pathlib import Path
 

@@ -15,8 +15,6 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_networ
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 STOP_AT_ONCE = {"stop_grace_period": "1s"}
 
 

@@ -21,8 +21,6 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_nodes,
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 IMAGES = (IMAGE, HELPER_IMAGE, "redis:7")
 
 

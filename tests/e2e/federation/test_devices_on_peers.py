@@ -2,16 +2,12 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.e2e.providers.test_devices import describe_holder, list_devices, list_holders, stop_tasks
 from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import create_cluster, start_network
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.tasks import IMAGE, get_task, submit, wait_for_end, wait_for_output
 from tests.support.providers.devices import configure_devices, create_device
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 def get_gpu_share(node: NodeProcess, provider_id: str) -> int:

@@ -4,13 +4,10 @@ import json
 from pathlib import Path
 
 import httpx
-import pytest
 
 from tests.support.node.admin_pair import run_admin_pair
 from tests.support.node.busybox import application, server, worker
 from tests.support.node.harness import until
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 TICKER = "sh -c 'while :; do echo tick-$MODE; sleep 1; done'"
 

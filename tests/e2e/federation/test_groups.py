@@ -17,8 +17,6 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_networ
 from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, MIB, describe_script, get_task, submit, wait_for_end, wait_for_output
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 _IN_GROUP = {"placement": {"group": "lab"}, "resources": {"cpu_millis": 100, "memory_bytes": 32 * MIB}}
 
 

@@ -13,8 +13,6 @@ from tests.support.node.harness import until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 APP = f"""
 components:
   web:

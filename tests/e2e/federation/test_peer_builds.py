@@ -17,8 +17,6 @@ from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 DOCKERFILE = f"""FROM {IMAGE}
 COPY version /version
 RUN echo "step saw $(cat /version)"

@@ -17,8 +17,6 @@ from tests.support.node.harness import NodeProcess, until
 from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 GREETER = "sh -c 'until wget -qO- http://web:8080; do sleep 0.2; done; exec sleep 1000000'"
 
 

@@ -12,8 +12,6 @@ from tests.support.node.cluster import PEER_PORT, ClusterNode, create_cluster, s
 from tests.support.node.harness import until
 from tests.support.node.three_hosts import is_controller, start_three_hosts
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 Nodes = tuple[ClusterNode, ClusterNode, ClusterNode]
 STORE = "sh -c 'test -f /data/id || cat /proc/sys/kernel/random/uuid > /data/id; exec httpd -f -p 8080 -h /data'"
 STOP_AT_ONCE = {"stop_grace_period": "1s"}

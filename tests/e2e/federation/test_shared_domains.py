@@ -19,7 +19,7 @@ from tests.support.node.harness import until
 from tests.support.node.hosts import Host
 from tests.support.node.three_hosts import is_controller, start_three_hosts
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 Network = tuple[ClusterNode, ClusterNode, ClusterNode, Host]
 

@@ -16,8 +16,6 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_nodes,
 from tests.support.node.harness import until
 from tests.support.node.three_hosts import is_controller, start_three_hosts
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 FAULTS = int(os.environ.get("IARNET_TEST_FAULTS", "8"))
 SEED = int(os.environ.get("IARNET_TEST_SEED", "1"))
 STOP_AT_ONCE = {"stop_grace_period": "1s"}

@@ -32,8 +32,6 @@ from tests.support.node.tasks import (
 )
 from tools.cluster.hosts import ClusterError
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 _TASK_MIB = 16
 _ENGINE_MIB = 20 * _TASK_MIB
 # `wait` uses no CPU, and unlike a foreground command, it is interrupted by the signal.

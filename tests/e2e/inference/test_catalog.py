@@ -3,13 +3,9 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.support.inference.fake_engine import run_fake_engine
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.harness import until
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 KEY, SHARED, PRIVATE = "sk-engine-key", "org/shared", "private"
 

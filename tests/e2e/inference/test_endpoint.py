@@ -12,8 +12,6 @@ from tests.support.inference.fake_engine import FakeEngine, run_fake_engine
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 MODEL = "org/small"
 PROMPT = "a-confidential-prompt"
 ANSWER = "a-confidential-answer-of-"

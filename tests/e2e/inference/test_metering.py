@@ -15,8 +15,6 @@ from tests.support.inference.fake_engine import FakeEngine, run_fake_engine
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network, start_nodes
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 MODEL, OTHER_MODEL = "org/small", "org/large"
 CHAT: dict[str, Any] = {"model": MODEL, "messages": [{"role": "user", "content": "one two three"}]}
 COUNTS = ("requests", "prompt_tokens", "completion_tokens")

@@ -12,7 +12,7 @@ from tests.support.node.cluster import ClusterNode, create_cluster
 from tests.support.node.harness import until
 from tests.support.node.three_hosts import is_controller, start_three_hosts
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 APP, MODEL, ANSWER = "heir-chat", "org/Tiny:1", "hello 1 2 3"
 PLACES = {"old": "local-docker", "standby": "n2", "owner": "n3"}

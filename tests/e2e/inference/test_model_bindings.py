@@ -16,7 +16,7 @@ from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.node.repository import example
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 MODEL, ANSWER = "org/Tiny:1", "hello 1 2 3"
 CLIENT = worker("web", stop_grace_period="0s")

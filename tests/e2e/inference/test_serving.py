@@ -16,7 +16,7 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.kubernetes_node import run_cluster_node
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 SMALL = ("--set", "context_length=512", "--set", "parallel=1")
 GGUF_FILE = "smol-F16.gguf"

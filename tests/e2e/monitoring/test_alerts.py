@@ -13,8 +13,6 @@ from tests.support.node.engine import find_container
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

@@ -22,8 +22,6 @@ from tests.support.node.cluster import create_cluster, start_network
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import IMAGE, MIB, describe_script, submit, wait_for_end, wait_for_output
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 APP = "metered"
 # Each workload reserves half a core, so its cost is the number of milliseconds for which it has held it.
 SETTINGS = {"IARNET_PROVIDER_ATTRIBUTES__CORE_PRICE": "7200000", "IARNET_GATEWAY__ENABLED": "false"}

@@ -3,12 +3,8 @@
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import PROGRAMS, run_node
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def test_debug_log_has_no_token_value_or_exec_traffic(tmp_path: Path, repositories: Path, docker_url: str) -> None:

@@ -30,6 +30,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
         process.cleanup()
 
 
+@pytest.mark.main_path
 def test_documented_routes_describe_the_node_and_its_host(node: NodeProcess) -> None:
     identity = node.api("GET", "/api/node").json()
     (advertised,) = node.api("GET", "/api/discovery/nodes").json()["nodes"]
@@ -55,6 +56,7 @@ def test_documented_routes_describe_the_node_and_its_host(node: NodeProcess) -> 
     assert set(node.api("GET", path).json()["disk_bytes"]) == {None}
 
 
+@pytest.mark.main_path
 def test_log_is_filtered_redacted_and_followed(node: NodeProcess) -> None:
     assert " info    ready  role=node" in node.ok("node", "logs", "--search", "ROLE=node").out
     assert " ready " not in node.ok("node", "logs", "--level", "warning").out
@@ -69,6 +71,7 @@ def test_log_is_filtered_redacted_and_followed(node: NodeProcess) -> None:
     assert (entry["fields"]["path"], entry["fields"]["status"]) == ("/api/leak/***", "404")
 
 
+@pytest.mark.main_path
 def test_top_redraws_in_a_terminal_and_restores_it(node: NodeProcess) -> None:
     terminal, child = pty.openpty()
     environment = node.environment | {"TERM": "xterm", "CI": "", "COLUMNS": "100", "LINES": "30"}
@@ -92,7 +95,6 @@ def test_top_redraws_in_a_terminal_and_restores_it(node: NodeProcess) -> None:
             os.close(child)
 
 
-@pytest.mark.slow
 def test_running_task_shows_with_its_usage_and_reservation(tmp_path: Path, docker_url: str) -> None:
     with run_node(tmp_path, docker_url) as node:
         (id,) = submit(node, describe_script("while :; do :; done", name="spin", resources={"cpu_millis": 100}))

@@ -17,8 +17,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import Repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 TALK = """sh -c 'trap "echo goodbye $WORD; exit 0" TERM; echo hello $WORD; sleep 1000000 & wait'"""
 SERVE = """#!/bin/sh
 test -e /tmp/broken && exit 1

@@ -20,8 +20,6 @@ from tests.support.node.repository import repository
 from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = pytest.mark.slow
-
 APP = f"""components:
   web: {{kind: web, image: "{IMAGE}", command: httpd -f -p 8080 -h /etc, ports: [8080], publish: true,
         health: {{path: /hostname}}, stop_grace_period: 0s}}

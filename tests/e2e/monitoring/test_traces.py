@@ -18,7 +18,7 @@ from tests.support.node.harness import HTTP, NodeProcess, until
 from workers.node import run_node
 from workers.process import data_directory, node_mode
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.main_path
 
 CALLER_TRACE_ID = "0af7651916cd43dd8448eb211c80319c"
 

@@ -28,7 +28,7 @@ from tools.cluster import shop
 from tools.cluster.supervisor import IARNET_EXECUTABLE
 from workers.process.quickstart import update_shop_repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 
 
 @pytest.fixture

@@ -25,8 +25,6 @@ from tests.support.node import node_fork
 from tests.support.node.harness import until
 from tests.support.node.hosts import Host, create_internet
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 PORT = 50051
 # Below the 30 s after which the keepalives of gossip links would close a silent connection.
 SILENCE_LIMIT_S = 25

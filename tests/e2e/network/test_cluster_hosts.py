@@ -17,8 +17,6 @@ from tests.support.node.hosts import create_internet
 from tests.support.providers.docker_engine import IMAGE
 from tools.cluster.engines import ensure_template
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 RUN_CONTAINER = """
 import contextlib, pathlib, subprocess, sys
 from tools.cluster.engines import create_engine

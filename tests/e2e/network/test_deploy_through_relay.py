@@ -3,14 +3,10 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.harness import until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 APP = f"""
 components:

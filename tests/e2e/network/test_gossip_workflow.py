@@ -5,10 +5,14 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from iarnet.store.factory import open_store
 from tests.support.network.peers import build_peer
 from tests.support.node.gossip_state import wait_for_cursor
 from tests.support.node.harness import NodeProcess
+
+pytestmark = pytest.mark.main_path
 
 # A node that is no member deletes verified peers when it starts.
 build_unverified = partial(build_peer, verified=False)

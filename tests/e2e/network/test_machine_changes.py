@@ -20,8 +20,6 @@ from tests.support.node.cluster import (
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 STOP_AT_ONCE = {"stop_grace_period": "1s"}
 SERVE_DATA = "sh -c 'test -f /data/index.html || echo empty > /data/index.html; exec httpd -f -p 8080 -h /data'"
 

@@ -16,8 +16,6 @@ from tests.support.node.harness import PROGRAMS, InstalledNode, NodeProcess, unt
 from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 LATER = "99.0.0"
 # By file and class: the condition under which the later build sets a field that it adds.
 NEW_FIELDS = {

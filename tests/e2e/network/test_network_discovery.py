@@ -22,8 +22,6 @@ from tests.support.node.cluster import (
 from tests.support.node.harness import Process, until
 from tests.support.node.hosts import Host
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 _CLONE_NEWNS = 0x20000
 CONSUL_IP = "10.130.0.1"
 DOCUMENTED_CONFIG = """

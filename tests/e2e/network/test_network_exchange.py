@@ -17,8 +17,6 @@ from tests.support.network.documented_peer import call_documented
 from tests.support.node.harness import NodeProcess, until
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.docker, pytest.mark.e2e]
-
 
 class ConfiguredNode(NodeProcess):
     """A node that takes its peer address from `config.yaml`."""
@@ -70,6 +68,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator
         yield started
 
 
+@pytest.mark.main_path
 def test_nodes_list_each_other_and_their_providers(nodes: list[ConfiguredNode]) -> None:
     expected = {"status": "active", "providers": [{"id": "local-docker", "type": "docker", "status": "unverified"}]}
 
@@ -84,6 +83,7 @@ def test_nodes_list_each_other_and_their_providers(nodes: list[ConfiguredNode]) 
     until(lambda: nodes[1].name in nodes[0].ok("providers").out, "the Gossip workflow records the providers")
 
 
+@pytest.mark.main_path
 def test_documented_client_interoperates(nodes: list[ConfiguredNode]) -> None:
     node, provider = nodes[0], {"id": "docker-001", "type": "docker", "host": "lab", "port": 2376, "status": 1}
     until(lambda: node.list_nodes(), "the peer service runs")
@@ -99,6 +99,7 @@ def test_documented_client_interoperates(nodes: list[ConfiguredNode]) -> None:
     assert caller["providers"] == [{"id": "docker-001", "type": "docker", "status": "unverified"}]
 
 
+@pytest.mark.main_path
 def test_adding_a_peer_reports_the_result(nodes: list[ConfiguredNode]) -> None:
     node, other = nodes[0], nodes[2]
     until(lambda: other.list_nodes(), "the peer service runs")
@@ -109,7 +110,6 @@ def test_adding_a_peer_reports_the_result(nodes: list[ConfiguredNode]) -> None:
     assert node.api("GET", "/api/v1/peers").json()["added_addresses"] == [other.peer_address]
 
 
-@pytest.mark.slow
 def test_killed_node_is_dead_and_returns(nodes: list[ConfiguredNode]) -> None:
     *others, victim = nodes
 

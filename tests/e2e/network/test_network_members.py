@@ -22,8 +22,6 @@ from tests.support.node.cluster import (
 )
 from tests.support.node.harness import until
 
-pytestmark = pytest.mark.e2e
-
 
 @dataclass(frozen=True)
 class Members:
@@ -86,6 +84,7 @@ def read_served_expiry(node: ClusterNode) -> object:
         return x509.load_der_x509_certificate(connection.getpeercert(binary_form=True) or b"").not_valid_after_utc
 
 
+@pytest.mark.main_path
 def test_members_see_each_other_until_one_is_revoked(members: Members) -> None:
     admin, public, natted = members
     assert [find_peer(natted, node)["info"]["mode"] for node in (admin, public)] == ["Master", "Slave"]
@@ -106,7 +105,6 @@ def test_members_see_each_other_until_one_is_revoked(members: Members) -> None:
     assert (refused.status_code, "revoked" in refused.json()["detail"]) == (409, True)
 
 
-@pytest.mark.slow
 def test_stopped_and_killed_nodes_return(members: Members) -> None:
     for node in members:
         node_id = node.describe_membership()["node_id"]
@@ -121,7 +119,6 @@ def test_stopped_and_killed_nodes_return(members: Members) -> None:
     wait_for_convergence(*members)
 
 
-@pytest.mark.slow
 def test_tables_converge_after_partitions(members: Members) -> None:
     admin, public, natted = members
 
@@ -164,7 +161,6 @@ def test_tables_converge_after_partitions(members: Members) -> None:
     heal_and_wait(admin, False)
 
 
-@pytest.mark.slow
 def test_restarted_node_finds_the_network_without_its_inviter(cluster: Cluster) -> None:
     admin, early, late = cluster.add_node(), cluster.add_node(IARNET_PEER_LISTEN_ADDR="none"), cluster.add_node()
     start_nodes(admin, early, late)
@@ -180,7 +176,6 @@ def test_restarted_node_finds_the_network_without_its_inviter(cluster: Cluster) 
     wait_for_statuses(late, {admin.name: "dead", early.name: "alive"})
 
 
-@pytest.mark.slow
 def test_cloned_data_directory_is_reported(cluster: Cluster, members: Members) -> None:
     admin, public, natted = members
     clone = cluster.add_node()
@@ -201,7 +196,6 @@ def test_cloned_data_directory_is_reported(cluster: Cluster, members: Members) -
     until(lambda: public.list_statuses().items() >= {(admin.name, "alive"), (natted.name, "alive")}, "it has peers")
 
 
-@pytest.mark.slow
 def test_certificates_are_renewed_without_a_restart(cluster: Cluster) -> None:
     admin, member = cluster.add_node(IARNET_NETWORK__CERTIFICATE_LIFETIME_S="12"), cluster.add_node()
     late = cluster.add_node(cluster.internet.add_host_behind_nat())
@@ -221,8 +215,6 @@ def test_certificates_are_renewed_without_a_restart(cluster: Cluster) -> None:
     assert late.api("POST", "/peer/nodes", {"address": f"{member.host.ip}:{PEER_PORT}"}).status_code == 201
 
 
-@pytest.mark.slow
-@pytest.mark.docker
 def test_providers_follow_their_owner(cluster: Cluster, docker_url: str) -> None:
     admin, owner = cluster.add_node(), cluster.add_node(cluster.internet.add_host_behind_nat(), docker_url)
     start_nodes(admin, owner)
@@ -253,7 +245,6 @@ def test_providers_follow_their_owner(cluster: Cluster, docker_url: str) -> None
     wait_for_providers(provider)
 
 
-@pytest.mark.slow
 def test_peer_port_follows_the_membership(cluster: Cluster) -> None:
     admin = cluster.add_node(
         IARNET_PEER_LISTEN_ADDR=f"0.0.0.0:{PEER_PORT}", IARNET_GRPC__ANALYSIS_LISTEN_ADDR=":50053"

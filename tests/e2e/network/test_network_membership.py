@@ -11,7 +11,6 @@ import pytest
 from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import NodeProcess, until
 
-pytestmark = pytest.mark.e2e
 CreateNode = Callable[..., NodeProcess]
 
 
@@ -54,6 +53,7 @@ def describe_problems(node: NodeProcess) -> str:
     return " ".join(problem["message"] for problem in get_status(node)["problems"])
 
 
+@pytest.mark.main_path
 def test_network_is_created_joined_and_left(create_node: CreateNode) -> None:
     a, b = create_node("a"), create_node("b")
     wait_until_up(a, b)
@@ -104,7 +104,6 @@ def test_network_is_created_joined_and_left(create_node: CreateNode) -> None:
     assert all(token not in node.log.read_text() for node in (a, b))
 
 
-@pytest.mark.slow
 def test_lists_and_revocation_close_connections(create_node: CreateNode) -> None:
     a, b, c = create_node("a"), create_node("b", IARNET_NETWORK__ADVERTISE_ADDR="none"), create_node("c")
     wait_until_up(a, b, c)
@@ -137,7 +136,6 @@ def test_lists_and_revocation_close_connections(create_node: CreateNode) -> None
     expect_cli_error(b, "network", "renew", code="MembershipRevoked", status=5)
 
 
-@pytest.mark.slow
 def test_node_joins_by_itself_and_outlives_its_certificates(create_node: CreateNode) -> None:
     a = create_node("a", IARNET_NETWORK__CERTIFICATE_LIFETIME_S="8")
     wait_until_up(a)

@@ -13,8 +13,6 @@ from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import engine_url, sweeping_client
 from tests.support.traffic.certificate_signer import Signer
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 StartNode = Callable[..., NodeProcess]
 
 

@@ -20,7 +20,7 @@ from tests.support.node.topology import Api, Worker, run_processes, run_topology
 from tests.support.providers.docker_engine import IMAGE
 from tools.cluster.engines import create_engine, ensure_template
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 CONTENT = bytes(range(256)) * (8 * MIB // 256)
 PROVIDER = "docker-second"

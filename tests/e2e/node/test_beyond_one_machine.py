@@ -18,8 +18,6 @@ from tests.support.node.topology import Api, Topology, Worker, run_processes, ru
 from tests.support.traffic.http_backend import run_backend
 from tests.support.users import bearer
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 
 @dataclass(frozen=True)
 class Cluster:

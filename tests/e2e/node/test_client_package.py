@@ -12,6 +12,8 @@ from iarnet import __version__
 from tests.support.node.busybox import render_manifest, server
 from tests.support.node.harness import HTTP, NodeProcess
 
+pytestmark = pytest.mark.release
+
 ROOT = Path(__file__).parents[3]
 LINUX = ("x86_64-manylinux_2_35", "aarch64-manylinux_2_35")
 OTHER_SYSTEMS = ("x86_64-apple-darwin", "aarch64-apple-darwin", "x86_64-pc-windows-msvc")
@@ -22,8 +24,6 @@ sys.modules.update(dict.fromkeys(("fcntl", "termios", "tty", "pwd", "grp", "reso
 from iarnet.cli import command_groups, contexts, directory_upload, program
 assert list(command_groups.walk_commands(typer.main.get_command(program.build_app())))
 """
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 
 def run(*words: object, cwd: Path = ROOT, env: dict[str, str] | None = None, fails: bool = False) -> str:
@@ -69,7 +69,6 @@ def test_client_deploys_a_directory(uv: str, running: NodeProcess, tmp_path: Pat
     assert "Upgrade the client to" in iarnet("apps", fails=True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
 def test_dependencies_have_wheels(uv: str, python: str) -> None:
     locked = (ROOT / "requirements.lock").read_text().split()

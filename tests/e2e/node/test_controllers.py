@@ -21,9 +21,8 @@ from tests.support.postgres import execute_sql, temporary_cluster
 from tests.support.users import bearer
 from workers import node as node_module
 
-pytestmark = pytest.mark.e2e
 
-
+@pytest.mark.main_path
 async def test_every_controller_survives_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def add_fault(controller: Controller) -> Controller:
         async def reconcile() -> Any:
@@ -65,8 +64,6 @@ async def test_every_controller_survives_an_error(tmp_path: Path, monkeypatch: p
             await asyncio.to_thread(check_reports)
 
 
-@pytest.mark.slow
-@pytest.mark.docker
 @pytest.mark.timeout(600)
 def test_autoscaling_works_after_a_read_only_database(tmp_path: Path, docker_url: str) -> None:
     def set_read_only(value: str) -> None:

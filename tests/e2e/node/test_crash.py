@@ -20,8 +20,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.resume_time import measure_resume_s
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 SLOW = "sh -c 'while ! test -e /tmp/go; do sleep 0.1; done; exec httpd -f -p 8080 -h /tmp'"
 """Becomes ready only when `/tmp/go` exists."""
 
@@ -67,6 +65,7 @@ def restart_node(node: NodeProcess, app: str, what: str) -> None:
     print(f"{what}: the API answered after {answered_s:.2f} s, the change went on after {resumed_s:.2f} s")
 
 
+@pytest.mark.main_path
 def test_resumes_after_kill_while_component_starts(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -84,7 +83,6 @@ def test_resumes_after_kill_while_component_starts(
     assert httpx.get(running.address("starting") + "/go").is_success
 
 
-@pytest.mark.slow
 def test_killed_node_restarts_itself(
     tmp_path: Path, repositories: Path, docker_url: str, engine: docker.APIClient
 ) -> None:
@@ -103,7 +101,6 @@ def test_killed_node_restarts_itself(
         assert running.down() == 0
 
 
-@pytest.mark.slow
 def test_resumes_after_kill_between_components(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -124,7 +121,6 @@ def test_resumes_after_kill_between_components(
     assert {name: after[name] for name in before} == before
 
 
-@pytest.mark.slow
 def test_resumes_after_kill_during_build(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"building-{running.name}"
     dockerfile = f"FROM {IMAGE}\nRUN echo {running.name} && sleep 6\nCMD httpd -f -p 8080 -h /etc\nEXPOSE 8080\n"
@@ -150,7 +146,6 @@ def test_resumes_after_kill_during_build(running: NodeProcess, repositories: Pat
     assert httpx.get(running.address(app) + "/passwd").is_success
 
 
-@pytest.mark.slow
 def test_graceful_shutdown_leaves_only_the_gateway_and_resumes(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -172,7 +167,6 @@ def test_graceful_shutdown_leaves_only_the_gateway_and_resumes(
     assert containers(engine, "stopped") == before
 
 
-@pytest.mark.slow
 def test_restarts_embedded_temporal(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     source = application(repositories / "temporal", component("web", SLOW, kind="web", ports="[8080]"))
     running.ok("deploy", source.url, "--name", "temporal", "--detach")
@@ -194,7 +188,6 @@ def test_restarts_embedded_temporal(running: NodeProcess, repositories: Path, en
     running.ok("apps", "stop", "temporal")
 
 
-@pytest.mark.slow
 def test_resumes_after_killing_node_and_temporal(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -211,6 +204,7 @@ def test_resumes_after_killing_node_and_temporal(
     assert containers(engine, "both") == before
 
 
+@pytest.mark.main_path
 def test_rejects_second_node_on_same_data_directory(running: NodeProcess) -> None:
     assert running.process
     second = running.cli("--json", "up")
@@ -223,7 +217,6 @@ def test_rejects_second_node_on_same_data_directory(running: NodeProcess) -> Non
     assert running.api("GET", "/api/v1/apps").status_code == 200, "the first is not disturbed"
 
 
-@pytest.mark.slow
 def test_three_kills_create_no_duplicates(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     slow = component("web", SLOW, kind="web", ports="[8080]", needs="[first]")
     source = application(repositories / "thrice", server("first", publish="false"), slow)

@@ -9,8 +9,6 @@ from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.result import DoctorCheckContext
 from iarnet.config.settings import load_settings
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
-
 
 def test_missing_helper_image_fails_for_an_ordinary_user(
     tmp_path: Path, docker_url: str, monkeypatch: pytest.MonkeyPatch

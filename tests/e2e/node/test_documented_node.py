@@ -22,8 +22,6 @@ from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import NodeProcess, until
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 class FileNode(NodeProcess):
     """A node whose listen addresses are only in its configuration file."""

@@ -27,8 +27,6 @@ from tests.support.ports import find_free_port
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
 from workers.temporal.client import connect_temporal
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 OPT_OUT = {"ALLOW_UNAUTHENTICATED": "true"}
 ATTRIBUTES = {"IarnetApp", "IarnetNode", "IarnetCause", "IarnetRevision"}
 

@@ -13,8 +13,6 @@ from tests.support.node.command_line import run_cli
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.docker, pytest.mark.e2e, pytest.mark.slow]
-
 MIB = 1024 * 1024
 
 

@@ -26,7 +26,7 @@ from tests.support.node.repository import Repository, repository
 from tests.support.ports import find_free_port
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 APP, HOST = "mortal", "mortal.localhost"
 DATA = f"iarnet-{APP}-db-data"
@@ -356,7 +356,6 @@ def outcomes() -> dict[int, Exception | None]:
     return {}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("point", [point for stage in STAGES for point in stage.points])
 def test_recovers_from_crash_at_fault_point(
     scenario: Scenario, outcomes: dict[int, Exception | None], point: str
@@ -370,6 +369,7 @@ def test_recovers_from_crash_at_fault_point(
             return
 
 
+@pytest.mark.main_path
 def test_every_point_is_visited() -> None:
     """Those of the other features are visited by their own tests."""
     on_docker = [

@@ -14,8 +14,6 @@ from tests.support.node.threaded_relay import ThreadedRelay, run_relay
 from tests.support.node.topology import Api, Topology, Worker, run_processes, run_topology
 from tests.support.ports import find_free_address
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 OUTAGE_S = 16
 """Longer than a leader keeps the lease without Temporal."""
 

@@ -14,6 +14,8 @@ from tests.support.node.controller_rounds import Round, RoundNode, count_round
 from tests.support.node.counts import list_history_events
 from tests.support.node.harness import NodeProcess, run_node
 
+pytestmark = pytest.mark.main_path
+
 UNUSED_PACKAGES = {
     *("acme", "apprise", "asyncpg", "dns", "graphql", "kubernetes", "libcloud", "mcp", "numpy", "opentelemetry.sdk"),
     *("paramiko", "prometheus_client", "pycdlib", "pynvml", "qemu", "scipy", "strawberry", "websockets"),

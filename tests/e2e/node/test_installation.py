@@ -30,7 +30,7 @@ from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
 # The first test that needs the image builds it, which installs all dependencies.
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.timeout(1500), pytest.mark.release]
 
 CHART = str(ROOT / "deploy" / "helm" / "iarnet")
 WAIT_S = 300

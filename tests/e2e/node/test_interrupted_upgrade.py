@@ -25,7 +25,7 @@ from tests.support.node.servers import Lab, Server, create_lab
 from tests.support.postgres import dump_database, execute_sql, temporary_cluster
 from tools.cluster.hosts import ClusterError
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.release]
 
 OLD = (__version__, HEAD_REVISION, False)
 NEW = (NEXT_VERSION, str(int(HEAD_REVISION[:4]) + 1), False)

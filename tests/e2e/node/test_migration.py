@@ -20,7 +20,7 @@ from tests.support.node.topology import FullProcess, Topology, run_topology
 from tests.support.ports import find_free_port
 from tests.support.users import PASSWORD, add_user_over_http, bearer
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 HOST = "moved.example.org"
 DATABASE_PASSWORD = "Tr0ub4dor@/:1"

@@ -19,7 +19,7 @@ from tests.support.node.hosts import create_internet
 from tests.support.node.topology import Topology, run_topology
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 NODE = "one"
 """The first process names the node."""

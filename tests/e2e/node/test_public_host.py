@@ -8,8 +8,6 @@ import pytest
 from tests.support.node.busybox import application, server
 from tests.support.node.harness import HTTP, run_node
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 HOST = "node.example.test"
 
 

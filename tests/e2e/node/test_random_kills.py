@@ -9,7 +9,7 @@ from tools.chaos.disk_faults import full_disk_environment
 from tools.chaos.runner import ChaosResult, run_chaos
 from tools.chaos.scenarios import ENVIRONMENTS
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.timeout(600), pytest.mark.release]
 
 
 @pytest.mark.parametrize(("world", "kills", "apps"), [("memory", 40, 2), ("Docker", 10, 2), ("providers", 8, 1)])

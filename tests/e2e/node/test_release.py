@@ -23,7 +23,7 @@ from tests.conftest import skip_missing
 from tests.e2e.node.test_installation import run
 from tests.support.node.checkout import copy_checkout
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.timeout(1500), pytest.mark.release]
 
 NAME, IMAGE = f"iarnet-{__version__}", f"iarnet:{__version__}"
 NODE_WHEEL, CLIENT_WHEEL = f"{NAME}-py3-none-any.whl", f"iarnet_client-{__version__}-py3-none-any.whl"

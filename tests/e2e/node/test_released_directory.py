@@ -21,7 +21,7 @@ from tests.support.node.populated_directory import list_runs, list_schedules
 from tests.support.node.tasks import get_task, wait_for_end
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.timeout(1200), pytest.mark.release]
 
 CHECKOUT = Path(__file__).parents[3]
 RELEASE = "0.1.0"

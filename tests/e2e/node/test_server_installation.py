@@ -10,7 +10,7 @@ from tests.support.node.harness import until
 from tests.support.node.servers import ACME_OPTIONS, DOMAIN, create_lab
 from tests.support.providers.sshd import make_key
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.release]
 
 DATA = "/var/lib/iarnet/.local/share/iarnet"
 

@@ -15,7 +15,7 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_networ
 from tests.support.node.cpu_quota import limit_cpu
 from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 GATED = "sh -c 'while ! test -e /tmp/go; do sleep 0.5; done; exec httpd -f -p 8080 -h /tmp'"
 LOCAL = {"placement": "{provider: local-docker}", "stop_grace_period": "1s"}

@@ -10,8 +10,6 @@ import pytest
 from tests.support.node.harness import NodeProcess, run_node, until
 from workers.temporal.embedded_server import find_temporal_processes
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture
 def killed(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:

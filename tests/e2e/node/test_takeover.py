@@ -27,8 +27,6 @@ from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.users import PASSWORD, add_user_over_http, bearer
 from tools.chaos.server_faults import SupervisedServer
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 
 @dataclass(frozen=True)
 class Node:

@@ -13,8 +13,6 @@ from tests.support.node.temporal_cli import Workstation
 from tests.support.providers.remote_engine import CertificateAuthority
 from tests.support.users import PASSWORD, add_user_over_http
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 APP = """
 components:
   web: {kind: web, image: busybox:stable, command: httpd -f -p 8081 -h /etc, ports: [8081]}
@@ -38,6 +36,7 @@ def describe_start(kind: str, workflow_id: str, **request: object) -> tuple[str,
     return "--type", kind, "--task-queue", "iarnet", "--workflow-id", workflow_id, "--input", json.dumps(request)
 
 
+@pytest.mark.main_path
 def test_setup_keeps_other_profiles_and_stores_no_token(running: NodeProcess, workstation: Workstation) -> None:
     file = workstation.profiles
     file.parent.mkdir(parents=True)
@@ -53,6 +52,7 @@ def test_setup_keeps_other_profiles_and_stores_no_token(running: NodeProcess, wo
     assert "elsewhere.example" in file.read_text()
 
 
+@pytest.mark.main_path
 def test_signed_in_administrator_uses_the_cli(
     running: NodeProcess, source_url: str, workstation: Workstation
 ) -> None:
@@ -93,6 +93,7 @@ def test_signed_in_administrator_uses_the_cli(
     assert "iarnet node temporal setup" in workstation.read_refusal("workflow", "list")
 
 
+@pytest.mark.main_path
 def test_calls_that_could_disable_the_node_are_refused(running: NodeProcess, workstation: Workstation) -> None:
     workstation.set_up(running.url, running.token)
     for command in (
@@ -107,6 +108,7 @@ def test_calls_that_could_disable_the_node_are_refused(running: NodeProcess, wor
     assert "IarnetApp" in workstation.temporal("operator", "search-attribute", "list").out
 
 
+@pytest.mark.main_path
 def test_profile_and_link_survive_a_restart(running: NodeProcess, workstation: Workstation) -> None:
     workstation.set_up(running.url, running.token)
     link = urlsplit(running.ok("node", "temporal", "ui").out.strip())
@@ -117,7 +119,6 @@ def test_profile_and_link_survive_a_restart(running: NodeProcess, workstation: W
     assert HTTP.get(f"http://{link.netloc}/api/v1/namespaces/iarnet/workflows", auth=("", key)).status_code == 200
 
 
-@pytest.mark.slow
 def test_both_proxies_use_the_certificate_of_the_api(
     docker_url: str, workstation: Workstation, tmp_path: Path
 ) -> None:

@@ -18,8 +18,6 @@ from tests.support.node.repository import repository
 from tests.support.node.temporal_client import connect_client
 from workers.temporal.replay import replay_workflow
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 APP = """
 components:
   web: {kind: web, image: busybox:stable, command: httpd -f -p 8081 -h /etc, ports: [8081], publish: true}
@@ -95,6 +93,7 @@ def git(folder: Path, text: str = APP) -> dict[str, str]:
     return {"url": repository(folder, iarnet_DOT_yaml=text).url}
 
 
+@pytest.mark.main_path
 def test_application_life_cycle(running: NodeProcess, repositories: Path, docker_url: str) -> None:
     source = git(repositories / "hand")
     imported = run(running, "ImportApp", "import.hand.main", {"app": "hand", "git": source})
@@ -143,7 +142,6 @@ def test_application_life_cycle(running: NodeProcess, repositories: Path, docker
     assert listed(running, 'IarnetApp="hand" AND IarnetRevision=1') == {"DeployApp change.hand"}
 
 
-@pytest.mark.slow
 def test_change_can_be_queried_cancelled_and_restarted(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -171,7 +169,6 @@ def test_change_can_be_queried_cancelled_and_restarted(
     assert list_engine_objects(docker_url, "calm") == []
 
 
-@pytest.mark.slow
 def test_cancellation_is_honored_at_any_moment(running: NodeProcess, repositories: Path, docker_url: str) -> None:
     """Also between two steps, or while an uninterruptible step is finishing."""
     source = git(repositories / "sudden")
@@ -203,7 +200,6 @@ def _local_activity(event: dict[str, Any]) -> str:
     return str(json.loads(base64.b64decode(marker["payloads"][0]["data"]))["activity_type"]) if marker else ""
 
 
-@pytest.mark.slow
 def test_watches_can_be_queried(running: NodeProcess, repositories: Path) -> None:
     run(running, "DeployApp", "change.watched", {"app": "watched", "git": git(repositories / "watched")})
     assert query(running, "watch.watched", "state")["app"] == "watched"
@@ -236,7 +232,6 @@ REQUESTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", REQUESTS)
 def test_a_wrong_id_fails_at_once_with_the_right_command(running: NodeProcess, kind: str) -> None:
     right, value = REQUESTS[kind]
@@ -247,7 +242,6 @@ def test_a_wrong_id_fails_at_once_with_the_right_command(running: NodeProcess, k
     assert len(events(running, wrong)) <= 6, "in its first task, which also records the claim of its input"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [kind for kind in REQUESTS if "Watch" not in kind])
 def test_unknown_app_fails_with_not_found(running: NodeProcess, kind: str) -> None:
     workflow_id, value = REQUESTS[kind]
@@ -276,7 +270,6 @@ KINDS = ("DeployApp", "ImportApp", "HealthWatch")
 KNOWN = {("HealthWatch", "unknown-field")}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "case"), [(k, c) for k in KINDS for c in BAD if (k, c) not in KNOWN])
 def test_wrong_input_fails_at_once(running: NodeProcess, kind: str, case: str) -> None:
     words, expected = BAD[case]
@@ -291,14 +284,12 @@ def test_wrong_input_fails_at_once(running: NodeProcess, kind: str, case: str) -
     assert "--input" in message, "it says what is right"
 
 
-@pytest.mark.slow
 def test_invalid_json_starts_nothing(running: NodeProcess) -> None:
     refused = start(running, "DeployApp", "change.nojson", "--input", '{"app":')
     assert refused.code != 0
     assert "JSON" in refused.err
 
 
-@pytest.mark.slow
 def test_a_payload_too_large_is_refused_at_once(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
     refused = start(running, "DeployApp", "change.large", *_sized(tmp_path, 2_500_000))
     assert refused.code != 0
@@ -318,7 +309,6 @@ def _sized(folder: Path, size: int, **more: Any) -> tuple[str, str]:
     return "--input-file", str(file)
 
 
-@pytest.mark.slow
 def test_summaries_and_details_describe_the_run(running: NodeProcess, repositories: Path) -> None:
     """The web UI shows these summaries, details and search attributes."""
     source = repository(repositories / "story", iarnet_DOT_yaml=APP)
@@ -347,7 +337,6 @@ def test_summaries_and_details_describe_the_run(running: NodeProcess, repositori
     assert replayed.json["same"] is True
 
 
-@pytest.mark.slow
 async def test_replay_detects_nondeterminism(running: NodeProcess, repositories: Path) -> None:
     source = repository(repositories / "other", iarnet_DOT_yaml=APP)
     running.ok("deploy", source.url, "--name", "other")

@@ -31,8 +31,6 @@ from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tests.support.providers.process_harness import create_public_directory, require_sandbox
 from workers.temporal.embedded_server import find_temporal_processes
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 CreateNode = Callable[..., RestrictedNode]
 
 NODE_UID, OTHER_UID = 65534, 1
@@ -156,6 +154,7 @@ def intrude(node: RestrictedNode) -> set[str]:
     return {each["namespaceInfo"]["name"] for each in listed} - {"default", "iarnet", "temporal-system"}
 
 
+@pytest.mark.main_path
 @pytest.mark.parametrize(
     ("uid", "isolation"),
     [(0, "namespace"), (NODE_UID, "namespace"), (NODE_UID, "container")],
@@ -170,6 +169,7 @@ def test_no_intruder_reaches_temporal(create_node: CreateNode, uid: int, isolati
         assert ui.get("http://localhost/api/v1/namespaces/iarnet").is_success
 
 
+@pytest.mark.main_path
 def test_every_intruder_reaches_an_unisolated_server(create_node: CreateNode) -> None:
     node = create_node(IARNET_TEMPORAL__ISOLATED="false")
     assert intrude(node) == {"page-http", *(f"{who}-{how}" for who in SCRIPTED for how in ("http", "grpc"))}
@@ -187,6 +187,7 @@ def test_every_intruder_reaches_an_unisolated_server(create_node: CreateNode) ->
     assert read_record(node)["isolation"] == "namespace", "an exposed server is not adopted"
 
 
+@pytest.mark.main_path
 def test_refuses_to_start_without_isolation(create_node: CreateNode) -> None:
     node = create_node(may_unshare=False, IARNET_DOCKER__HOST="none", IARNET_TASKS__PROCESS__ENABLED="true")
     node.start()
@@ -198,7 +199,6 @@ def test_refuses_to_start_without_isolation(create_node: CreateNode) -> None:
     assert not find_temporal_processes(node.data)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["namespace", "container"])
 def test_server_is_adopted_restarted_and_removed(create_node: CreateNode, isolation: str) -> None:
     node = create_node(NODE_UID, may_unshare=isolation == "namespace")
@@ -227,7 +227,6 @@ def test_server_is_adopted_restarted_and_removed(create_node: CreateNode, isolat
     assert not find_temporal_processes(node.data)
 
 
-@pytest.mark.slow
 def test_replaces_a_server_that_was_started_with_open_ports(create_node: CreateNode) -> None:
     node, port = create_node(), str(find_free_port())
     (database := node.data / "temporal" / "temporal.db").parent.mkdir()

@@ -22,8 +22,6 @@ from tests.support.node.tasks import describe_script, get_task, submit, wait_for
 from tests.support.ports import find_free_port
 from tests.support.providers.devices import configure_gpus
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 COMMAND = "iarnet node temporal rebuild"
 
 
@@ -55,6 +53,7 @@ def list_open(node: NodeProcess) -> set[str]:
     return {run["execution"]["workflowId"] for run in runs} | {each["scheduleId"] for each in schedules}
 
 
+@pytest.mark.main_path
 def test_deprecated_namespace_is_reported_and_rebuilt(node: NodeProcess, repositories: Path) -> None:
     node.ok("deploy", application(repositories / "disabled", worker("one")).url, "--name", "disabled")
     before = node.instances("disabled")
@@ -79,7 +78,6 @@ def test_deprecated_namespace_is_reported_and_rebuilt(node: NodeProcess, reposit
     node.ok("apps", "stop", "disabled")
 
 
-@pytest.mark.slow
 def test_deleted_namespace_fails_the_health_check(node: NodeProcess) -> None:
     assert node.temporal("operator", "namespace", "delete", "--yes").code == 0
     assert_unhealthy(node)
@@ -88,7 +86,6 @@ def test_deleted_namespace_fails_the_health_check(node: NodeProcess) -> None:
     node.up()
 
 
-@pytest.mark.slow
 def test_health_check_writes_rarely_and_notices_an_unwritable_database(node: NodeProcess) -> None:
     with closing(sqlite3.connect(node.data / "temporal" / "temporal.db")) as database:
         query = "SELECT count(*) FROM executions WHERE workflow_id LIKE 'health.%'"
@@ -101,7 +98,6 @@ def test_health_check_writes_rarely_and_notices_an_unwritable_database(node: Nod
     until(lambda: node.is_responding, "the node is healthy again")
 
 
-@pytest.mark.slow
 def test_damaged_database_is_reported_and_kept(node: NodeProcess) -> None:
     node.down()
     file = node.data / "temporal" / "temporal.db"
@@ -117,7 +113,6 @@ def test_damaged_database_is_reported_and_kept(node: NodeProcess) -> None:
     node.up()
 
 
-@pytest.mark.slow
 def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories: Path, docker_url: str) -> None:
     def get(path: str) -> Any:
         return node.api("GET", f"/api/v1/{path}").raise_for_status().json()
@@ -188,7 +183,6 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     until(lambda: claim_workflow not in list_open(node), "the claim has stopped")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_interrupted_backup_and_rotation_leave_nothing_broken(node: NodeProcess, repositories: Path) -> None:
     def lose_temporal_at(point: str, path: str, body: dict[str, Any]) -> None:

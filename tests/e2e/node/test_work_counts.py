@@ -24,7 +24,7 @@ from tests.support.node.counts import (
 from tests.support.node.harness import NodeProcess
 from tests.support.node.tasks import describe_script, submit, wait_for_end
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = pytest.mark.main_path
 
 
 class Bound(NamedTuple):

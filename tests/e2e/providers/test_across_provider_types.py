@@ -13,8 +13,6 @@ from tests.support.node.mixed_network import Network, create_mixed_network, prox
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.release_phase import check_release_phase
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 WITHIN_S = 120
 
 

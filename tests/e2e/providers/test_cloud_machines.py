@@ -26,7 +26,7 @@ from tests.support.node.tasks import (
 )
 from tests.support.providers.cloud import KEY_ID, SECRET_KEY, Ec2, Hypervisor, get_pool, run_ec2
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 
 @dataclass

@@ -24,8 +24,6 @@ from tests.support.node.tasks import (
 )
 from tests.support.providers.devices import configure_devices, create_device
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 _REAL_RESOURCES = {"gpu_millis": 1000, "memory_bytes": 256 * MIB}
 
 

@@ -17,8 +17,6 @@ from tests.support.node.small_host import build_writer, create_small_host, quote
 from tests.support.node.tasks import MIB, describe_script, submit, wait_for_end
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 WRITER = build_writer("/junk")
 Nodes = tuple[ClusterNode, ClusterNode]
 

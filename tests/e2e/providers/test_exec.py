@@ -15,8 +15,6 @@ import pytest
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import PROGRAMS, NodeProcess, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 COMMAND = (PROGRAMS / "iarnet", "exec", "-a", "typed")
 
 
@@ -28,6 +26,7 @@ def shop(running: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Iter
     running.ok("apps", "rm", "typed", "--yes")
 
 
+@pytest.mark.main_path
 def test_passes_piped_data_unchanged(shop: NodeProcess) -> None:
     """The data is binary and larger than every buffer on the way."""
     data = os.urandom(1 << 20)
@@ -37,6 +36,7 @@ def test_passes_piped_data_unchanged(shop: NodeProcess) -> None:
     assert done.stdout == data
 
 
+@pytest.mark.main_path
 def test_ignores_stdin_without_terminal(shop: NodeProcess) -> None:
     """Otherwise `exec` in a shell loop would consume the script's input."""
     done = subprocess.run(
@@ -50,6 +50,7 @@ def test_ignores_stdin_without_terminal(shop: NodeProcess) -> None:
     assert (done.returncode, done.stdout) == (0, b"")
 
 
+@pytest.mark.main_path
 def test_killed_client_is_not_an_internal_error(shop: NodeProcess) -> None:
     line = [*COMMAND, "-i", "web", "sh", "-c", "echo ready; cat; touch /tmp/closed; sleep 600"]
     with subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=shop.environment) as client:
@@ -60,6 +61,7 @@ def test_killed_client_is_not_an_internal_error(shop: NodeProcess) -> None:
     assert "exec_websocket.py" not in shop.log.read_text()
 
 
+@pytest.mark.main_path
 def test_forwards_terminal_size_and_interrupt(shop: NodeProcess) -> None:
     ours, its = pty.openpty()
     ioctl(its, TIOCSWINSZ, pack("HHHH", 45, 123, 0, 0))
@@ -91,12 +93,12 @@ def until_seen(terminal: int, end: bytes) -> bytes:
     return seen
 
 
+@pytest.mark.main_path
 def test_rejects_unknown_component(shop: NodeProcess, tmp_path: Path) -> None:
     refused = shop.cli("exec", "-a", "typed", "absent", "ls")
     assert (refused.code, "no component 'absent'" in refused.err, "components: web" in refused.err) == (4, True, True)
 
 
-@pytest.mark.slow
 def test_selects_an_instance(running: NodeProcess, tmp_path: Path) -> None:
     source = application(tmp_path / "replicated", worker("web", replicas="2"))
     running.ok("deploy", source.url, "--name", "replicated")
@@ -114,7 +116,6 @@ def test_selects_an_instance(running: NodeProcess, tmp_path: Path) -> None:
         running.ok("apps", "rm", "replicated", "--yes")
 
 
-@pytest.mark.slow
 def test_names_the_missing_permission(shop: NodeProcess) -> None:
     shop.ok("admin", "users", "create", "onlooker", "--no-password")
     shop.ok("admin", "roles", "grant", "viewer", "--user", "onlooker", "--project", "default")

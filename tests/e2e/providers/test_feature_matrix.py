@@ -28,7 +28,7 @@ from tests.support.providers.devices import configure_devices, create_device
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.feature_matrix import Column, Feature
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 WITHIN_S = 150
 MOUNTS = "cat /proc/self/mountinfo"

@@ -17,8 +17,6 @@ from tests.support.node.harness import until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 LAYER_BYTES = 4 * MIB
 ON_OWNER = {"placement": "{provider: owner}", "stop_grace_period": "0s"}
 

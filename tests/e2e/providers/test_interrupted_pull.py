@@ -9,13 +9,9 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-import pytest
-
 from tests.support.node.busybox import application, worker
 from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import run_node
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from tests.support.node.kubernetes_node import CONTROLLERS, count_objects, list_
 from tests.support.node.leftovers import read_column
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 CLAIM = {("Namespace", ""): 1, ("PersistentVolumeClaim", "db"): 1}
 
@@ -119,7 +119,6 @@ def scenario(tmp_path_factory: pytest.TempPathFactory, kube: KubernetesCluster) 
         yield ClusterScenario(node, source, None, faults, cluster=kube)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_recovers_from_a_crash_at_each_fault_point(scenario: Scenario) -> None:
     for stage in STAGES:
@@ -127,6 +126,7 @@ def test_recovers_from_a_crash_at_each_fault_point(scenario: Scenario) -> None:
             raise AssertionError(f"killed at {', '.join(stage.points)}") from error
 
 
+@pytest.mark.main_path
 def test_every_point_of_a_cluster_is_visited() -> None:
     visited = {point for stage in STAGES for point in stage.points}
     visited.add("kubernetes.inputs.copied")  # by test_kubernetes_tasks

@@ -18,7 +18,7 @@ from tests.support.node.repository import repository
 from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 FPGA = "example.com/fpga"
 COMMON = 'image: busybox:stable, user: "1000", stop_grace_period: 0s, resources: {cpu: 0.1}'

@@ -16,8 +16,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.threaded_relay import ThreadedRelay, run_relay
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 ON_CLUSTER = "{provider: lab}"
 UNSCHEDULABLE = {
     "spec": {

@@ -13,8 +13,6 @@ from tests.support.node.kubernetes_node import count_objects, get_when_routed, l
 from tests.support.node.load import generate_load
 from tests.support.providers.kubernetes_cluster import KubernetesCluster, run_private_cluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 # BusyBox's httpd ignores SIGTERM as process 1.
 STOPS_AT_ONCE = {"stop_grace_period": "1s"}
 
@@ -25,6 +23,7 @@ def private_cluster(tmp_path: Path) -> Iterator[KubernetesCluster]:
         yield cluster
 
 
+@pytest.mark.main_path
 def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: Path) -> None:
     app = "in-cluster"
     with run_cluster_node(tmp_path / "node", kube) as node:
@@ -38,7 +37,6 @@ def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: P
         until(lambda: not count_objects(kube, node, app, "pods"), "the kubelet deletes the pod")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_application_survives_pod_deletion_and_drain_without_its_node(
     private_cluster: KubernetesCluster, tmp_path: Path

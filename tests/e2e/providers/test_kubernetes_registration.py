@@ -5,16 +5,12 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-import pytest
-
 from iarnet.providers.kubernetes.kubeconfig import parse_kubeconfig
 from iarnet.providers.kubernetes.permissions import RULES
 from tests.e2e.providers.test_remote_provider import parse_error
 from tests.integration.providers.test_kubernetes_access import to_manifests
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.providers.kubernetes_cluster import KubernetesCluster, ServiceAccount
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def create_account(kube: KubernetesCluster, *, without: str = "") -> ServiceAccount:

@@ -22,8 +22,6 @@ from tests.support.providers.private_registry import (
     run_private_registry,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 APP = "pushed"
 DOCKERFILE = f"""FROM {IMAGE}
 RUN echo first > /version

@@ -2,13 +2,9 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.e2e.providers.test_remote_provider import without_engine
 from tests.support.node.tasks import describe_script, read_output, submit, wait_for_end
 from tests.support.providers.sshd import Sshd, make_key
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def test_machine_says_what_it_lacks_and_then_runs_a_task(tmp_path: Path, docker_url: str) -> None:

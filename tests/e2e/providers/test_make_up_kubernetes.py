@@ -13,7 +13,7 @@ from tests.support.node.harness import HTTP
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from workers.process.quickstart import CHECKOUT_DIR
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.timeout(900), pytest.mark.release]
 
 
 def run(command: str, directory: Path, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -29,7 +29,6 @@ def assert_shop_works(done: subprocess.CompletedProcess[str]) -> str:
     return str(url)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("kubernetes_cluster")  # skips where no cluster can run
 def test_starts_and_removes_a_test_cluster(tmp_path: Path) -> None:
     try:
@@ -44,7 +43,6 @@ def test_starts_and_removes_a_test_cluster(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.slow
 def test_uses_the_current_context_and_keeps_its_claims(kube: KubernetesCluster, tmp_path: Path) -> None:
     namespace = kube.create_namespace()
     account = kube.create_service_account(namespace, rules=[{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}])

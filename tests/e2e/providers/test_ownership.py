@@ -13,8 +13,6 @@ from tests.support.node.harness import InstalledNode, NodeProcess
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
@@ -34,7 +32,6 @@ def single_container(node: NodeProcess, app: str, component: str) -> str:
     return container
 
 
-@pytest.mark.slow
 def test_applications_with_ambiguous_names_run_side_by_side(
     running: NodeProcess, repositories: Path, engine: docker.APIClient, docker_url: str
 ) -> None:
@@ -56,7 +53,6 @@ def test_applications_with_ambiguous_names_run_side_by_side(
     assert not list_engine_objects(docker_url, second)
 
 
-@pytest.mark.slow
 def test_installations_on_one_engine_are_independent(
     running: NodeProcess, repositories: Path, tmp_path: Path, docker_url: str
 ) -> None:
@@ -81,7 +77,6 @@ def test_installations_on_one_engine_are_independent(
     }
 
 
-@pytest.mark.slow
 def test_one_app_does_not_reach_another(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     ours, theirs = f"ours-{running.name}", f"theirs-{running.name}"
     running.ok("deploy", application(repositories / "a", server(publish="false"), worker("peer")).url, "--name", ours)
@@ -99,7 +94,6 @@ def test_one_app_does_not_reach_another(running: NodeProcess, repositories: Path
         assert 0 not in exit_codes, f"{host} was reached; does the engine have the rule of decision 0069?"
 
 
-@pytest.mark.slow
 def test_only_user_can_grant_dangerous_capabilities(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -121,6 +115,7 @@ def capabilities(engine: docker.APIClient, container: str) -> set[str]:
     return {name.removeprefix("CAP_") for name in host["CapAdd"] or ()}
 
 
+@pytest.mark.main_path
 def test_compose_file_cannot_access_host(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"climber-{running.name}"
     compose = f"""
@@ -162,7 +157,6 @@ volumes:
     assert {"blocked", "no-effect", "capability-blocked"} <= codes
 
 
-@pytest.mark.slow
 def test_app_cannot_use_image_of_another_app(running: NodeProcess, repositories: Path) -> None:
     app = f"thief-{running.name}"
     image = f"docker.io/iarnet/other-{running.name}:0123456789abcdef"
@@ -178,7 +172,6 @@ def test_app_cannot_use_image_of_another_app(running: NodeProcess, repositories:
     assert "is private to it" in refused.out + refused.err
 
 
-@pytest.mark.slow
 def test_repository_cannot_read_user_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -195,7 +188,6 @@ def test_repository_cannot_read_user_secrets(
     assert names == [f"{app}/github"], "generated secrets are deleted and the user's are kept"
 
 
-@pytest.mark.slow
 def test_deploys_older_commit_by_ref(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"back-{running.name}"
     source = application(repositories / "back", worker("web", "sleep 1001"))
@@ -208,7 +200,6 @@ def test_deploys_older_commit_by_ref(running: NodeProcess, repositories: Path, e
     assert engine.inspect_container(single_container(running, app, "web"))["Config"]["Cmd"] == ["sleep", "1001"]
 
 
-@pytest.mark.slow
 def test_changing_subdir_changes_components(running: NodeProcess, repositories: Path) -> None:
     app = f"folder-{running.name}"
     source = application(repositories / "folders", worker("root"))
@@ -220,7 +211,6 @@ def test_changing_subdir_changes_components(running: NodeProcess, repositories: 
         assert set(running.containers(app)) == {name}
 
 
-@pytest.mark.slow
 def test_data_and_its_password_survive_a_deletion_together(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -246,7 +236,6 @@ def sql(engine: docker.APIClient, container: str, statement: str) -> str:
     return run_in(engine, container, "sh", "-c", line)[1].strip()
 
 
-@pytest.mark.slow
 def test_deleting_failed_app_with_data_leaves_nothing(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -259,7 +248,6 @@ def test_deleting_failed_app_with_data_leaves_nothing(
     assert [name for name in running.ok("--json", "env", "secrets", "ls").json["names"] if app in name] == []
 
 
-@pytest.mark.slow
 def test_volume_of_removed_component_is_deleted_with_app(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -274,7 +262,6 @@ def test_volume_of_removed_component_is_deleted_with_app(
     assert list_engine_objects(docker_url, app) == []
 
 
-@pytest.mark.slow
 def test_rollback_rebuilds_missing_image(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"pruned-{running.name}"
     yaml = "components:\n  web:\n    dockerfile: Dockerfile\n    kind: worker\n    health: none\n"

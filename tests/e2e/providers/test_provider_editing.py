@@ -14,8 +14,6 @@ from tests.support.node.threaded_relay import run_relay
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:

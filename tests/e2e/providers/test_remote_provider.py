@@ -28,8 +28,6 @@ from tests.support.node.threaded_relay import ThreadedRelay, run_relay
 from tests.support.providers.docker_engine import sweeping_client
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 KEY = "keys/box"
 
 
@@ -89,7 +87,6 @@ def without_engine(directory: Path, docker_url: str, host: str) -> Iterator[Node
             made.cleanup()
 
 
-@pytest.mark.slow
 def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, box: TlsEngine) -> None:
     _, key = box.signed("wrong-", CertificateAuthority())
     store_secret(engineless, "keys/wrong", key)
@@ -110,7 +107,6 @@ def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, b
     engineless.ok("env", "secrets", "rm", "keys/wrong", "--yes")
 
 
-@pytest.mark.slow
 def test_nothing_can_be_placed_before_there_is_a_provider(engineless: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "ashore", worker("one"))
     failed = engineless.cli("--json", "deploy", source.url, "--name", "ashore")
@@ -122,6 +118,7 @@ def test_nothing_can_be_placed_before_there_is_a_provider(engineless: NodeProces
     engineless.ok("apps", "rm", "ashore", "--yes")
 
 
+@pytest.mark.main_path
 def test_application_life_cycle_on_remote_engine(
     engineless: NodeProcess, box: TlsEngine, repositories: Path, docker_url: str
 ) -> None:
@@ -154,7 +151,6 @@ def test_application_life_cycle_on_remote_engine(
     assert parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))["code"] == "NotFound"
 
 
-@pytest.mark.slow
 def test_a_node_without_an_engine_builds_on_a_provider(
     engineless: NodeProcess, box: TlsEngine, repositories: Path, docker_url: str
 ) -> None:
@@ -171,7 +167,6 @@ def test_a_node_without_an_engine_builds_on_a_provider(
     engineless.ok("providers", "rm", "builder", "--yes")
 
 
-@pytest.mark.slow
 def test_provider_that_runs_a_task_is_not_removed(engineless: NodeProcess, box: TlsEngine) -> None:
     assert box.add(engineless, "box").code == 0
     until(lambda: list_providers(engineless)["box"]["status"] == "active", "the provider is active")
@@ -183,7 +178,6 @@ def test_provider_that_runs_a_task_is_not_removed(engineless: NodeProcess, box: 
     engineless.ok("providers", "rm", "box", "--yes")
 
 
-@pytest.mark.slow
 def test_unreachable_provider_can_be_removed(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
     with run_relay(docker_url) as wire:
         url = f"tcp://127.0.0.1:{wire.port}"
@@ -196,7 +190,6 @@ def test_unreachable_provider_can_be_removed(engineless: NodeProcess, repositori
     engineless.ok("apps", "rm", "ash", "--yes")
 
 
-@pytest.mark.slow
 def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
     """Removed while unreachable and added again: nothing restarts and no job is rerun."""
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
@@ -220,7 +213,6 @@ def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositor
         engineless.ok("providers", "rm", "phoenix", "--yes")
 
 
-@pytest.mark.slow
 def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     engineless: NodeProcess, repositories: Path, docker_url: str, box: TlsEngine
 ) -> None:
@@ -242,7 +234,6 @@ def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     assert list_engine_objects(docker_url, "kept") == []
 
 
-@pytest.mark.slow
 def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Path, docker_url: str) -> None:
     """No restart is needed to place and build on it, and nothing is placed on it once it is disabled."""
     socket_path = tmp_path / "docker.sock"
@@ -279,7 +270,6 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
         )
 
 
-@pytest.mark.slow
 def test_k8s_mode_without_cluster_is_rejected(tmp_path: Path) -> None:
     never = NodeProcess(tmp_path, "none")
     refusal = parse_error(never.cli("--json", "up", "--mode", "k8s"))

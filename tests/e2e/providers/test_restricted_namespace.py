@@ -18,7 +18,7 @@ from tests.support.node.tasks import submit, upload, wait_for_end
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 SMALL = f"""
 components:

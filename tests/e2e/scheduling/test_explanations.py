@@ -2,14 +2,10 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.node.busybox import application, worker
 from tests.support.node.harness import run_node, until
 from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
 from tests.support.providers.devices import configure_gpus
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 _WAIT = "trap exit TERM; echo ready; sleep 1000 & wait"
 

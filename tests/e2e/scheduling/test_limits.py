@@ -2,14 +2,10 @@
 
 from pathlib import Path
 
-import pytest
-
 from iarnet.models.resources import MIB
 from tests.support.node.busybox import application, worker
 from tests.support.node.error_assertions import expect_cli_error
 from tests.support.node.harness import run_node
-
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 def test_node_limits(tmp_path: Path, repositories: Path, docker_url: str) -> None:

@@ -14,8 +14,6 @@ from tests.support.node.harness import NodeProcess, until
 from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Pair]:

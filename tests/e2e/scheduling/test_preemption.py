@@ -24,8 +24,6 @@ from tests.support.ports import find_free_address
 from tests.support.providers.devices import configure_gpus
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 # A victim that exits with 0 must not count as a success.
 _WAIT = 'trap "echo saved; exit 0" TERM; echo ready; sleep 100000 & wait'
 _CLAIMS = "/api/v1/claims"

@@ -11,8 +11,6 @@ from tests.support.node.cluster import ClusterNode, create_cluster, start_networ
 from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, describe_script, submit, wait_for_end
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 
 @pytest.fixture
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[ClusterNode]:

@@ -17,8 +17,6 @@ from tests.support.node.tasks import IMAGE, MIB, describe_script, get_task, read
 from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 _LENDER_LIMIT_S = 1800
 
 

@@ -13,8 +13,6 @@ from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, describe_script, get_task, read_output, submit, wait_for_end
 from tests.support.providers.devices import configure_gpus
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 Nodes = tuple[ClusterNode, ClusterNode]
 
 _LOCAL = "local-docker"

@@ -16,8 +16,6 @@ from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, describe_script, submit, wait_for_end
 from tests.support.providers.devices import configure_gpus, create_device
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 _CLAIMS = "/api/v1/claims"
 _IMAGES = (IMAGE, HELPER_IMAGE)
 _GPU_COUNTS = {"node1": 1, "node2": 2, "node3": 2}

@@ -14,8 +14,6 @@ from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, describe_script, get_task, read_output, submit, wait_for_end
 from tests.support.providers.devices import configure_gpus
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 _GPU = {"gpu_millis": 1000}
 _GREET = """
 if [ "$RANK" = 0 ]; then echo hello | nc -l -p "$MASTER_PORT"; exit; fi

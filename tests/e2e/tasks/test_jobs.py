@@ -16,8 +16,6 @@ import pytest
 from tests.support.node.harness import PROGRAMS, NodeProcess, until
 from tests.support.node.repository import repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 NEVER = "0 0 29 2 *"
 KIOSK = f"""
 components:

@@ -10,8 +10,6 @@ from tests.e2e.tasks.test_task_volumes import run
 from tests.support.node.other_provider import run_with_provider
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 
 def test_pods_write_to_a_volume_of_the_cluster_and_read_a_copy_of_another(
     request: pytest.FixtureRequest, kubernetes_cluster: KubernetesCluster, tmp_path: Path

@@ -29,8 +29,6 @@ from tests.support.node.tasks import (
 )
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 _SMALL = {"cpu_millis": 100}
 _DISK = {"storage_bytes": 5 * MIB}
 # A stop also signals `sleep`, whose end the shell would report if it ran in the foreground.

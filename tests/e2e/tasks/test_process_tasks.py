@@ -22,8 +22,6 @@ from tests.support.ports import find_free_address
 from tests.support.providers.docker_engine import sweeping_client
 from tests.support.providers.process_harness import create_public_directory, require_sandbox
 
-pytestmark = [pytest.mark.e2e]
-
 StartNode = Callable[..., NodeProcess]
 
 _NO_DOCKER = "unix:///nonexistent/docker.sock"
@@ -72,6 +70,7 @@ def release_task(work_dir: Path) -> None:
     (directory / "data/work/go").touch()
 
 
+@pytest.mark.main_path
 def test_node_without_docker_runs_a_process_task(start_node: StartNode, work_dir: Path) -> None:
     node = start_node()
     wait_for_provider(node, "local-process")
@@ -94,7 +93,6 @@ def test_node_without_docker_runs_a_process_task(start_node: StartNode, work_dir
     assert list_active_providers(node)["local-process"]["reserved"]["memory_bytes"] == 0
 
 
-@pytest.mark.slow
 def test_process_ends_while_its_node_is_down(start_node: StartNode, work_dir: Path) -> None:
     node = start_node()
     wait_for_provider(node, "local-process")
@@ -113,8 +111,6 @@ def test_process_ends_while_its_node_is_down(start_node: StartNode, work_dir: Pa
     until(lambda: "local-process" not in node.ok("providers", "ls").out, "the provider is withdrawn", 120)
 
 
-@pytest.mark.slow
-@pytest.mark.docker
 def test_process_and_container_share_the_machine(start_node: StartNode, work_dir: Path, docker_url: str) -> None:
     node, size = start_node(docker_url, IARNET_RESOURCE_LIMITS__MEMORY="128Mi"), {"memory_bytes": 100 * MIB}
     wait_for_provider(node, "local-process")
@@ -128,7 +124,6 @@ def test_process_and_container_share_the_machine(start_node: StartNode, work_dir
     assert wait_for_end(node, container)["state"] == "succeeded"
 
 
-@pytest.mark.slow
 def test_peer_runs_processes_only_after_its_owner_turns_that_on(start_node: StartNode, work_dir: Path) -> None:
     def listen() -> dict[str, str]:
         addresses = ("IARNET_PEER_LISTEN_ADDR", "IARNET_NETWORK__JOIN_LISTEN_ADDR")
@@ -155,8 +150,6 @@ def test_peer_runs_processes_only_after_its_owner_turns_that_on(start_node: Star
     assert list(work_dir.iterdir()) == []
 
 
-@pytest.mark.slow
-@pytest.mark.docker
 def test_output_of_a_fast_task_is_complete(start_node: StartNode, docker_url: str) -> None:
     node = start_node(docker_url)
     wait_for_provider(node, "local-process")

@@ -15,7 +15,8 @@ from tests.support.node.cluster import create_cluster, start_network
 from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, MIB, read_output, submit, upload
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.release
+
 
 _MACHINE = Path(__file__).parents[3] / "tools" / "setup" / "machine.py"
 # The ranks begin with different weights and see different samples. A batch has 80 MiB, and passes from a worker

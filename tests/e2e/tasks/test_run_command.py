@@ -15,8 +15,6 @@ import pytest
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import IMAGE, get_task, wait_for_end
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 _SMALL = ("--cpu", "0.5", "--memory", "32Mi")
 _HOW_TO = Path(__file__).parents[3] / "docs" / "how-to" / "run-tasks.md"
 _UNTIL_RELEASED = "until [ -e /go ]; do sleep 0.1; done"
@@ -66,6 +64,7 @@ def release(node: NodeProcess, task_id: str) -> None:
         until(lambda: not engine.containers(filters={"id": container["Id"]}), "the container exits")
 
 
+@pytest.mark.main_path
 def test_run_separates_the_streams_and_exits_with_the_code_of_the_task(node: NodeProcess) -> None:
     script = 'echo "$WORD $0"; echo oops >&2; exit 3'
     done = node.cli("run", *_SMALL, "-e", "WORD=hi", IMAGE, "sh", "-c", script, "--json")
@@ -74,6 +73,7 @@ def test_run_separates_the_streams_and_exits_with_the_code_of_the_task(node: Nod
     assert "[InstanceExited]" in done.err
 
 
+@pytest.mark.main_path
 def test_run_resumes_after_its_node_is_killed(node: NodeProcess, tmp_path: Path) -> None:
     script = f"seq 3; {_UNTIL_RELEASED}; seq 4 6; exit 7"
     with attach(node, tmp_path, "run", *_SMALL, IMAGE, "sh", "-c", script) as run:
@@ -88,7 +88,6 @@ def test_run_resumes_after_its_node_is_killed(node: NodeProcess, tmp_path: Path)
     assert len(get_task(node, task_id)["attempts"]) == 1
 
 
-@pytest.mark.slow
 def test_ctrl_c_stops_a_task_that_waits_and_says_why(node: NodeProcess, tmp_path: Path) -> None:
     large = ("--memory", "400Mi", "--stop-grace-period", "0", IMAGE, "sleep", "1000")
     holder = node.ok("run", "--detach", *large).out.strip()
@@ -103,7 +102,6 @@ def test_ctrl_c_stops_a_task_that_waits_and_says_why(node: NodeProcess, tmp_path
     assert node.cli("tasks", "wait", holder).code == 143
 
 
-@pytest.mark.slow
 def test_second_ctrl_c_detaches(node: NodeProcess, tmp_path: Path) -> None:
     script = f"trap 'echo ignored' TERM; echo ready; {_UNTIL_RELEASED}"
     with attach(node, tmp_path, "run", *_SMALL, "--stop-grace-period", "120", IMAGE, "sh", "-c", script) as run:
@@ -120,7 +118,6 @@ def test_second_ctrl_c_detaches(node: NodeProcess, tmp_path: Path) -> None:
     assert node.cli("tasks", "wait", task_id).code == 143
 
 
-@pytest.mark.slow
 def test_closed_output_is_not_reported_as_success(node: NodeProcess) -> None:
     words = [Path(sys.executable).parent / "iarnet", "run", *_SMALL, IMAGE, "sh", "-c", "echo one; exit 1"]
     with subprocess.Popen(words, env=node.environment, stdout=subprocess.PIPE) as process:
@@ -130,7 +127,6 @@ def test_closed_output_is_not_reported_as_success(node: NodeProcess) -> None:
     wait_for_end(node, get_newest_id(node))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "code", "text"),
     [
@@ -146,7 +142,6 @@ def test_run_reports_failures(node: NodeProcess, words: tuple[str, ...], code: i
     assert (done.code, text in done.err) == (code, True), done.err
 
 
-@pytest.mark.slow
 def test_task_file_and_template_of_the_guide_run(node: NodeProcess, tmp_path: Path) -> None:
     pipeline, template, *_ = re.findall(r"```yaml\n(.*?)```", _HOW_TO.read_text(), re.DOTALL)
     (tmp_path / "pipeline.yaml").write_text(pipeline)

@@ -25,8 +25,6 @@ from tests.support.node.tasks import (
     wait_for_end,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 _HOW_TO = Path(__file__).parents[3] / "docs" / "how-to" / "run-tasks.md"
 
 
@@ -53,6 +51,7 @@ def describe_writer(script: str, **fields: Any) -> dict[str, Any]:
     return describe_script(f'cd "$IARNET_OUTPUT_DIR"; {script}', outputs=True, **fields)
 
 
+@pytest.mark.main_path
 def test_files_pass_through_an_array_to_a_dependent_task(node: NodeProcess) -> None:
     content = os.urandom(MIB + 12345)
     data = upload(node, pack_files({"deep/data": content, "empty": b""}), "type=directory").json()
@@ -79,7 +78,6 @@ def test_files_pass_through_an_array_to_a_dependent_task(node: NodeProcess) -> N
     assert download(node, first).status_code == 404
 
 
-@pytest.mark.slow
 def test_outputs_of_all_attempts_are_merged(node: NodeProcess, tmp_path: Path) -> None:
     script = """
     echo $IARNET_TASK_ATTEMPT > last
@@ -97,6 +95,7 @@ def test_outputs_of_all_attempts_are_merged(node: NodeProcess, tmp_path: Path) -
     assert (ran.out.split(), "no files in $IARNET_OUTPUT_DIR" in ran.err) == (["1", "2", "2"], True)
 
 
+@pytest.mark.main_path
 def test_unusable_inputs_are_refused_at_once(node: NodeProcess) -> None:
     assert upload(node, pack_files(dict.fromkeys(map(str, range(51)), b"")), "type=directory").status_code == 413
     assert upload(node, pack_files({"../outside": b"x"}), "type=directory").status_code == 400
@@ -114,7 +113,6 @@ def test_unusable_inputs_are_refused_at_once(node: NodeProcess) -> None:
         assert node.api("POST", "/api/v1/tasks", {"tasks": specs}).status_code == status, inputs
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("script", "reason"),
     [
@@ -134,7 +132,6 @@ def test_task_fails_if_its_outputs_cannot_be_collected(node: NodeProcess, script
     assert (has_container(node, id), list_archives(node, id)) == (False, [])
 
 
-@pytest.mark.slow
 def test_download_collects_the_outputs_again_after_a_failure(node: NodeProcess, tmp_path: Path) -> None:
     script = "echo 0.93 > $IARNET_OUTPUT_DIR/accuracy.txt"
     with block_task_files(node):
@@ -151,7 +148,6 @@ def test_download_collects_the_outputs_again_after_a_failure(node: NodeProcess, 
     until(lambda: not has_container(node, id), "the container is removed")
 
 
-@pytest.mark.slow
 def test_large_outputs_arrive_and_only_what_is_missing_is_downloaded(node: NodeProcess, tmp_path: Path) -> None:
     script = "cd $IARNET_OUTPUT_DIR; echo 0.93 > accuracy.txt; head -c 110000000 /dev/zero > model.bin"
     node.ok("run", "-m", "32Mi", "--output", str(tmp_path), IMAGE, "sh", "-c", script)
@@ -177,7 +173,6 @@ def test_large_outputs_arrive_and_only_what_is_missing_is_downloaded(node: NodeP
     assert "must share tasks.directory" in node.cli(*command).err
 
 
-@pytest.mark.slow
 def test_cli_uploads_inputs_and_downloads_outputs(node: NodeProcess, tmp_path: Path) -> None:
     (tmp_path / "data" / "empty").mkdir(parents=True)
     (tmp_path / "data" / "blob").write_bytes(content := os.urandom(3 * MIB))
@@ -197,7 +192,6 @@ def test_cli_uploads_inputs_and_downloads_outputs(node: NodeProcess, tmp_path: P
     assert (refused.code, "link is not a regular file" in refused.err) == (125, True), refused.err
 
 
-@pytest.mark.slow
 def test_documented_pipeline_passes_its_files(node: NodeProcess, tmp_path: Path) -> None:
     section = _HOW_TO.read_text().partition("## Pass files in and out")[2]
     (tmp_path / "count.yaml").write_text(section.partition("```yaml\n")[2].partition("```")[0])

@@ -13,8 +13,6 @@ import pytest
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import IMAGE, MIB, describe_script, read_output, submit, wait_for_end, wait_for_output
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 _SMALL_DISK = {"storage_bytes": 4 * MIB}
 
 

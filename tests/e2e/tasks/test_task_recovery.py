@@ -11,8 +11,6 @@ from iarnet.runtime.fault_injection import FAULT_POINTS
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 # `test_preemption.py` reaches the remaining one.
 _TASK_POINTS = [point for point in FAULT_POINTS if point.startswith("task.") and point != "task.preempted"]
 _POINTS = [*_TASK_POINTS, "container.created", "container.started"]

@@ -26,8 +26,6 @@ from tests.support.node.tasks import (
 )
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 _TRAIN = """\
 import os, pathlib, six
 pathlib.Path("runs").mkdir()
@@ -62,6 +60,7 @@ def describe_source(url: str, script: str, **fields: Any) -> dict[str, Any]:
     return {"source": {"url": url}, "command": ["sh", "-c", script], "resources": resources} | fields
 
 
+@pytest.mark.main_path
 def test_unchanged_directory_is_not_built_again(node: NodeProcess, tmp_path: Path) -> None:
     (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\n")
     (tmp_path / "word").write_text(node.name)
@@ -70,7 +69,6 @@ def test_unchanged_directory_is_not_built_again(node: NodeProcess, tmp_path: Pat
     assert ("Using the Dockerfile" in first.err, "Using the Dockerfile" in second.err) == (True, False)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("copy", ["", "COPY . /\n"])
 def test_written_files_are_outputs_and_only_those_stay_out_of_uploads(
     node: NodeProcess, tmp_path: Path, copy: str
@@ -85,7 +83,6 @@ def test_written_files_are_outputs_and_only_those_stay_out_of_uploads(
     assert read_downloads(output) == {"code.py": "", **WRITTEN_FILES}
 
 
-@pytest.mark.slow
 def test_directory_runs_and_only_changes_are_built(node: NodeProcess, tmp_path: Path) -> None:
     code = repository(tmp_path / "exp", requirements_DOT_txt="six\n", train_DOT_py=_TRAIN, _DOT_gitignore=".env\n")
     # A new commit for each run of the test, because the engine may have the image of an earlier one.
@@ -113,7 +110,6 @@ def test_directory_runs_and_only_changes_are_built(node: NodeProcess, tmp_path: 
     assert (task["build"]["image"] in pruned, get_newest(node)["build"]["image"] in pruned) == (True, False)
 
 
-@pytest.mark.slow
 def test_input_leaves_out_ignored_files(node: NodeProcess, tmp_path: Path) -> None:
     code = repository(tmp_path / "exp", train_DOT_py="", _DOT_gitignore="*.log\n")
     code.write(".env", "A=b").write("a.log", "").write(".venv/pyvenv.cfg", "").write("logs/b.log", "")
@@ -123,7 +119,6 @@ def test_input_leaves_out_ignored_files(node: NodeProcess, tmp_path: Path) -> No
     assert "are ignored: b.log" in node.cli("run", "--input", f"{code.path}/logs", IMAGE, "true").err
 
 
-@pytest.mark.slow
 def test_git_url_runs_at_a_ref_and_its_image_is_private(node: NodeProcess, tmp_path: Path) -> None:
     dockerfile = f'FROM {IMAGE}\nCOPY . /work\nCMD ["cat", "/work/version"]\n'
     code = repository(tmp_path / "exp", tool__Dockerfile=dockerfile, tool__version=f"old {node.name}")
@@ -149,7 +144,6 @@ def test_git_url_runs_at_a_ref_and_its_image_is_private(node: NodeProcess, tmp_p
         assert (refused.code, expected in refused.err) == (125, True), refused.err
 
 
-@pytest.mark.slow
 def test_failed_build_fails_a_whole_array_once(node: NodeProcess, tmp_path: Path) -> None:
     code = repository(tmp_path / "exp", Dockerfile=f"FROM {IMAGE}\nRUN echo broken $((6 * 7)); exit 3\n")
     failed = node.cli("run", "--retries", "2", "--count", "3", code.url, "true")
@@ -159,7 +153,6 @@ def test_failed_build_fails_a_whole_array_once(node: NodeProcess, tmp_path: Path
     assert ["broken 42" in "\n".join(read_output(node, task["id"])) for task in tasks] == [False, False, True]
 
 
-@pytest.mark.slow
 def test_build_holds_no_capacity_survives_a_crash_and_ends_with_its_tasks(node: NodeProcess, tmp_path: Path) -> None:
     code = repository(tmp_path / "exp", Dockerfile=f"FROM {IMAGE}\nRUN echo step $((6 * 7)); sleep 600\n")
     first, second = submit(node, describe_source(code.url, "true", count=2))
@@ -182,7 +175,6 @@ def test_build_holds_no_capacity_survives_a_crash_and_ends_with_its_tasks(node: 
         assert node.temporal("workflow", "result", "--workflow-id", f"task.{id}", timeout_s=120).code != 0
 
 
-@pytest.mark.slow
 def test_task_file_claim_and_removed_image(node: NodeProcess, tmp_path: Path) -> None:
     code = repository(tmp_path / "exp", Dockerfile=f"FROM {IMAGE}\n", word=node.name)
     code.write("tasks.yaml", "tasks: [{name: all, source: ., command: [cat, word], count: 2, gang: true}]")
@@ -204,7 +196,6 @@ def test_task_file_claim_and_removed_image(node: NodeProcess, tmp_path: Path) ->
     node.ok("claims", "rm", "--yes", claim["id"])
 
 
-@pytest.mark.slow
 def test_cluster_pulls_the_image_and_keeps_written_files(
     kube: KubernetesCluster, docker_url: str, tmp_path: Path
 ) -> None:

@@ -26,8 +26,6 @@ from tests.support.node.tasks import (
     wait_for_output,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 _IMAGES = (IMAGE, HELPER_IMAGE, DEFAULT_BASE_IMAGE)
 _HERE, _PEER = f"--provider={LOCAL_PROVIDER_ID}", "--provider=far"
 _WAIT = 'trap "exit 0" TERM; echo ready; sleep 100000 & wait'

@@ -16,7 +16,7 @@ from tests.support.node.tasks import (
     wait_for_output,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = pytest.mark.main_path
 
 _WAIT = "echo ready; sleep 1000"
 

@@ -9,8 +9,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import get_task, read_output, wait_for_output
 from tests.support.providers.process_harness import create_public_directory, require_sandbox
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 PYTHON = "python:3.11-slim"
 TARGETS = pytest.mark.parametrize("target", [(PYTHON,), ("--type=process",)], ids=["container", "process"])
 SAVE_ON_STOP = """

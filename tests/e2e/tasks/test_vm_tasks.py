@@ -15,7 +15,7 @@ from tests.support.node.harness import HTTP, NodeProcess, until
 from tests.support.node.tasks import MIB, get_task, read_output, submit, wait_for_end, wait_for_output
 from tests.support.providers.guests import GUEST_MEMORY_BYTES, find_guest, needs_x86, reserve_emulator
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, needs_x86]
+pytestmark = needs_x86
 
 # An MBR whose code is `jmp $`.
 _ENDLESS_BOOT_SECTOR = b"\xeb\xfe".ljust(510, b"\0") + b"\x55\xaa"

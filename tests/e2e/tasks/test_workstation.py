@@ -19,8 +19,6 @@ from tests.support.node.tasks import IMAGE, describe_script, submit, wait_for_ou
 from tests.support.providers.devices import configure_gpus
 from tests.support.providers.sshd import make_key
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
-
 _DEBIAN = "debian:bookworm-slim"
 _SSH_DOCKERFILE = f"""FROM {_DEBIAN}
 RUN apt-get update && apt-get install -y --no-install-recommends openssh-server && useradd -m ada \\

@@ -16,7 +16,7 @@ from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tools.cluster.engines import create_engine, ensure_template
 from tools.cluster.hosts import ClusterError
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 SETTINGS = {"IARNET_BASE_DOMAIN": "lab.test", "IARNET_TLS__ENABLED": "true"}
 IMAGES = (IMAGE, DEFAULT_BASE_IMAGE)

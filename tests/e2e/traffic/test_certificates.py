@@ -15,8 +15,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.ports import find_free_port
 from tests.support.traffic.pebble_server import PebbleServer, run_pebble
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 HOST, LOST = "minted.example.org", "lost.example.org"
 
 

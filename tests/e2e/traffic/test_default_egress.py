@@ -35,8 +35,6 @@ from tests.support.providers.process_harness import require_sandbox
 from tests.support.users import add_user_over_http, bearer
 from tools.cluster.engines import Engine, create_engine, ensure_template
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 PORT = 9099
 METADATA, ALLOWED, PUBLIC, PRIVATE, OPENED = (
     "169.254.169.254",

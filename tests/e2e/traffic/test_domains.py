@@ -16,8 +16,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.ports import find_free_port
 from tests.support.traffic.certificate_signer import Signer
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 HTTP_PORT, HTTPS_PORT = find_free_port(), find_free_port()
 
 
@@ -60,6 +58,7 @@ class Browser:
         return certificate
 
 
+@pytest.mark.main_path
 def test_domain_keeps_serving_through_deployment_and_node_restart(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "named", server(command=greeting("one"), publish="false"))
     running.ok("deploy", source.url, "--name", "named")
@@ -96,7 +95,6 @@ def test_domain_keeps_serving_through_deployment_and_node_restart(running: NodeP
         stranger.get("named.localhost")
 
 
-@pytest.mark.slow
 def test_uploaded_certificate_is_validated_and_replaced_without_closing_connections(
     running: NodeProcess, repositories: Path
 ) -> None:
@@ -129,7 +127,6 @@ def test_uploaded_certificate_is_validated_and_replaced_without_closing_connecti
     assert "uploaded" in running.ok("domains", "ls", "filed").out
 
 
-@pytest.mark.slow
 def test_busy_ingress_port_is_reported_and_isolated(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "held", server(command=greeting("held")))
     running.ok("deploy", source.url, "--name", "held")

@@ -28,8 +28,6 @@ from tests.support.providers.docker_engine import IMAGE
 from tools.cluster.engines import Engine, create_engine, ensure_template
 from tools.cluster.hosts import ClusterError, run_program
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 HTTP_PORT, SERVICE_PORT = 8088, 9099
 BLOCKED_TIMEOUT_S = 1
 LIMIT_BYTES_PER_S = 1_000_000

@@ -20,8 +20,6 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.load import generate_load
 from tests.support.providers.docker_engine import sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 GREET = (
     "sh -c 'mkdir -p /tmp/p && echo {word} > /tmp/p/index.html && sleep {late} && exec httpd -f -p {port} -h /tmp/p'"
 )
@@ -93,7 +91,6 @@ def envoy(node: NodeProcess) -> psutil.Process:
     return psutil.Process(record["pid"])
 
 
-@pytest.mark.slow
 def test_idle_envoy_stops_with_a_node_that_has_crashed_before(tmp_path: Path, docker_url: str) -> None:
     with run_node(tmp_path / "node", docker_url) as node:
         node.ok("deploy", application(tmp_path / "idle", server()).url, "--name", "idle-envoy")
@@ -105,6 +102,7 @@ def test_idle_envoy_stops_with_a_node_that_has_crashed_before(tmp_path: Path, do
         until(lambda: not process.is_running() or process.status() == psutil.STATUS_ZOMBIE, "Envoy has stopped")
 
 
+@pytest.mark.main_path
 def test_a_new_revision_loses_no_request(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "roll", server(command=greeting("one")))
     running.ok("deploy", source.url, "--name", "roll")
@@ -117,7 +115,6 @@ def test_a_new_revision_loses_no_request(running: NodeProcess, repositories: Pat
     assert set(users.answers) == {"one", "two"}
 
 
-@pytest.mark.slow
 def test_routes_survive_removal_of_their_backends(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -147,7 +144,6 @@ def test_routes_survive_removal_of_their_backends(
     assert derived["limits"]["requests"] == 7
 
 
-@pytest.mark.slow
 def test_traffic_between_components_loses_no_request(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -165,7 +161,6 @@ def test_traffic_between_components_loses_no_request(
     assert "failed" not in engine.logs(client_container).decode()
 
 
-@pytest.mark.slow
 def test_killed_replica_fails_only_requests_in_flight(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -184,7 +179,6 @@ def test_killed_replica_fails_only_requests_in_flight(
     assert max(users.failed, default=0.0) < gone, "only requests in flight failed"
 
 
-@pytest.mark.slow
 def test_traffic_survives_node_kill_and_envoy_is_restarted(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -214,7 +208,6 @@ def test_traffic_survives_node_kill_and_envoy_is_restarted(
         until(lambda: users.answers.get("two", 0) > 0, "the new Envoy receives updates")
 
 
-@pytest.mark.slow
 def test_status_and_metrics_show_traffic(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "seen", server(command=greeting("ok")))
     running.ok("deploy", source.url, "--name", "seen")

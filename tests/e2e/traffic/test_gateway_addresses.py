@@ -18,8 +18,6 @@ from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE, exec_output, prune_networks, sweeping_client
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 CLIENT_LOOP = (
     "sh -c 'while true; do for at in {places}; do"
     " echo ${{at%:*}} says $(nc -w 30 ${{at%:*}} ${{at#*:}} < /dev/null); done; sleep 0.02; done'"

@@ -16,8 +16,6 @@ from tests.support.node.threaded_relay import run_relay
 from tests.support.providers.docker_engine import exec_output, sweeping_client
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 
 @pytest.fixture
 def engine(docker_url: str) -> Iterator[docker.APIClient]:

@@ -13,8 +13,6 @@ from tests.support.node.engine import find_container
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.providers.docker_engine import exec_output, sweeping_client
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 SWITCH = "IARNET_GATEWAY__ENABLED"
 
 

@@ -20,8 +20,6 @@ from tests.support.providers.ingress_controller import generate_ingress_class, r
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from workers.node import utc_now
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 APP = "ingressed"
 SERVE = "mkdir -p /tmp/p && echo hello > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p"
 

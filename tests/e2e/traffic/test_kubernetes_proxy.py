@@ -29,8 +29,6 @@ from tests.support.providers.ingress_controller import generate_ingress_class, r
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_links import find_node
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 
 @dataclass(frozen=True)
 class Site:

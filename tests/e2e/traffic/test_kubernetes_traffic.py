@@ -15,8 +15,6 @@ from tests.support.node.repository import Repository, repository
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 TRAFFIC_KINDS = "services,ingresses,networkpolicies,poddisruptionbudgets,secrets"
 
 

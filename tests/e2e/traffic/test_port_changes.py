@@ -7,7 +7,7 @@ import pytest
 from tests.support.node.busybox import SERVE, application, render_manifest, server
 from tests.support.node.harness import HTTP, NodeProcess
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = pytest.mark.main_path
 
 
 def test_redeployment_changes_the_container_port(running: NodeProcess, repositories: Path) -> None:

@@ -21,8 +21,6 @@ from tests.support.providers.docker_engine import sweeping_client
 from tests.support.traffic.protocols.image import HERE, build_image
 from tests.support.traffic.protocols.server import TICK_S
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
-
 SERVERS = {
     "web": ("web", 8080, "http"),
     "sockets": ("web", 8080, "websocket"),

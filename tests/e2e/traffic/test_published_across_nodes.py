@@ -24,8 +24,6 @@ from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tests.support.traffic.protocols.image import HERE, build_image
 from tools.cluster.engines import create_engine, ensure_template
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 # The tag is fixed, because each set of image names gets an engine template of its own.
 PROTOCOLS_IMAGE = "iarnet-tests/protocols:across-nodes"
 HTTP_PORT, HTTPS_PORT = 8088, 8443

@@ -6,13 +6,10 @@ from urllib.parse import urlsplit
 
 import httpx
 import psutil
-import pytest
 
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 SERVER = {"image": IMAGE, "command": "sh -c 'echo ok > /tmp/index.html && exec httpd -f -p 8080 -h /tmp'"}
 

@@ -15,8 +15,6 @@ from tests.support.node.harness import PROGRAMS, until
 from tests.support.node.three_hosts import start_three_hosts
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 ROLES = {"member-1": "primary", "member-2": "replica", "member-3": "replica"}
 STATUS = {
     "members": [{"name": name, "role": role, "state": "running", "is_current": True} for name, role in ROLES.items()],

@@ -16,8 +16,6 @@ from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.traffic.http_backend import Backend, run_backend
 from tests.support.traffic.service_client import RegistryClient
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 # The three integration examples of the IsA Cloud document, with free ports in place of its fixed ones.
 EXAMPLES = """
 services:

@@ -16,8 +16,6 @@ from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tools.cluster.engines import create_engine, ensure_template
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
 API = "sh -c 'mkdir -p /tmp/p && echo $VERSION > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p'"
 PROXY = (
     "sh -c 'mkdir -p /tmp/p/cgi-bin && cd /tmp/p/cgi-bin && "

@@ -2,15 +2,11 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.e2e.traffic.test_traffic_across_nodes import API, PROXY
 from tests.support.node.busybox import application, server
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE
-
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 def has_relay(node: ClusterNode) -> bool:

@@ -2,14 +2,10 @@
 
 from pathlib import Path
 
-import pytest
-
 from iarnet.analysis.service.temp_dirs import extract_git_tree
 from iarnet.models.source import GitSource
 from iarnet.sources.git import GitSourceStore
 from tests.support.node.repository import repository
-
-pytestmark = pytest.mark.slow
 
 
 async def test_extracts_only_symlinks_that_stay_inside(tmp_path: Path) -> None:

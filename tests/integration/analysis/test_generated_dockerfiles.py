@@ -29,7 +29,7 @@ from iarnet.providers.builds.buildkit import run_build
 from iarnet.providers.builds.errors import build_failed_error
 from tests.conftest import skip_missing
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.needs("docker"), pytest.mark.timeout(600), pytest.mark.release]
 
 HOST = os.environ.get("DOCKER_HOST", "unix:///var/run/docker.sock")
 DEADLINE_S = 60

@@ -11,7 +11,7 @@ import pytest
 from tests.support.node.repository import repository
 
 # The first run builds oasdiff.
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.release]
 
 ROOT = Path(__file__).parents[3]
 DOCUMENT = "docs/schemas/openapi.json"

@@ -35,8 +35,6 @@ from tests.support.stores import new_store
 from workers.adapters.identity import NodeIdentity
 from workers.process.data_directory import lock_data_directory
 
-pytestmark = pytest.mark.slow
-
 now = partial(datetime.now, UTC)
 
 

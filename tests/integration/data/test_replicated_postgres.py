@@ -15,7 +15,7 @@ from tests.support.data.member_containers import (
 from tests.support.data.replicated_postgres import PATRONI_IMAGE, require_patroni_image
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.needs("docker", "third-party"), pytest.mark.timeout(600)]
 
 READ = "SELECT string_agg(word, ' ' ORDER BY id) FROM words"
 CREATE = "CREATE TABLE words (id serial, word text)"

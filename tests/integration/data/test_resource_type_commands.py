@@ -27,7 +27,7 @@ from tests.support.data.resource_client.image import (
 from tests.support.node.harness import until
 from tests.support.providers.docker_engine import engine_url, sweeping_client
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = [pytest.mark.needs("docker"), pytest.mark.release]
 
 FIRST_PASSWORD, SECOND_PASSWORD = "FirstPassword1", "SecondPassword2"
 

@@ -31,7 +31,6 @@ def url() -> Iterator[str]:
         yield f"{server}/postgres"
 
 
-@pytest.mark.slow
 def test_unused_copy_is_replaced_and_a_used_one_is_not(url: str, tmp_path: Path) -> None:
     data, sqlite = tmp_path / "data", f"sqlite:///{tmp_path}/data/iarnet.db"
 

@@ -28,7 +28,7 @@ from tests.support.providers.provider_harness import DockerHarness, SingleImageS
 from tests.support.stores import new_store
 from tests.support.traffic.gateway_doubles import SingleItemRegistry
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 SOURCE, TARGET, SMALL = "db/source", "db/target", "db/small"
 MIB = 1 << 20

@@ -230,7 +230,6 @@ async def test_concurrent_joins_keep_the_limit(add_node: AddNode) -> None:
     assert len((await refused.groups.join("lab")).members) == 3
 
 
-@pytest.mark.slow
 async def test_work_waits_for_its_turn_across_a_restart_of_the_leader(add_node: AddNode) -> None:
     ann, bob, owner = await form_group(add_node, "ann", "bob", "owner")
     await lend_engine(owner, ann, bob, tasks=2)
@@ -264,7 +263,6 @@ async def test_work_starts_although_a_live_leader_does_not_answer(add_node: AddN
     assert (bob.describe()[0], bob.groups.get("lab").is_ordered) == ("ann", False)
 
 
-@pytest.mark.slow
 async def test_departure_reaches_a_member_that_missed_it(add_node: AddNode) -> None:
     ann, bob = await form_group(add_node, "ann", "bob")
     await lend_engine(ann, bob, tasks=1)
@@ -280,7 +278,6 @@ async def test_departure_reaches_a_member_that_missed_it(add_node: AddNode) -> N
     assert evicted.attempts[0].outcome == "lost"
 
 
-@pytest.mark.slow
 async def test_last_to_join_loses_its_seat_when_two_leaders_have_exceeded_the_limit(add_node: AddNode) -> None:
     ann, bob = await form_group(add_node, "ann", "bob", max_members=3)
     cat, dan = await add_node("cat"), await add_node("dan")

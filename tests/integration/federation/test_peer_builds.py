@@ -42,7 +42,7 @@ from workers.adapters.sharing import NodeSharing
 
 __all__ = ["engine", "shop"]  # fixtures
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 clock = partial(datetime.now, UTC)
 

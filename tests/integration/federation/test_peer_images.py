@@ -31,7 +31,7 @@ from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.peer_harness import BORROWER, PeerPair, create_archive, create_peer_pair
 from tests.support.providers.provider_harness import DockerHarness, SingleImageSource, docker_harness, instance_spec
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 NAME = "iarnet-test/sent:1"
 

@@ -20,8 +20,6 @@ from tests.support.monitoring.usage_records import HOUR, PLENTY, build_peer_leas
 from tests.support.network.members import RunningMember, create_members
 from tests.support.stores import new_store
 
-pytestmark = pytest.mark.slow
-
 
 class Side(NamedTuple):
     member: RunningMember

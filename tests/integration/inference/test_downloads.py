@@ -94,7 +94,7 @@ async def volume(tmp_path: Path, hub: FakeHub) -> AsyncIterator[Volume]:
     await asyncio.gather(*(process.wait() for process in made.processes))
 
 
-@pytest.mark.parametrize("ignores_ranges", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("ignores_ranges", [False, True])
 async def test_interrupted_download_resumes_and_is_not_repeated(
     hub: FakeHub, volume: Volume, ignores_ranges: bool
 ) -> None:

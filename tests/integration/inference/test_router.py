@@ -192,7 +192,6 @@ async def test_cancelled_request_without_a_stream_stops_the_engine(network: Netw
     assert [usage.is_estimated for *_, usage in network.nodes["home"].records] == [True]
 
 
-@pytest.mark.slow
 async def test_two_hundred_streams_and_a_large_request_reach_a_member(network: Network) -> None:
     await network.serve("far")
     assert set(await asyncio.gather(*(network.start_stream() for _ in range(200)))) == {"far"}

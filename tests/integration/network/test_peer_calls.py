@@ -293,7 +293,6 @@ async def test_burst_of_calls_waits_instead_of_failing(pair: Pair) -> None:
     assert await asyncio.gather(*(pair.call("echo", payload) for payload in payloads)) == payloads
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pair", "restarted"),
     [("direct", "target"), ("direct", "caller"), ("reversed", "target"), ("relayed", "target"), ("relayed", "relay")],

@@ -34,7 +34,7 @@ from tests.support.traffic.certificate_signer import Signer
 
 __all__ = ["engine", "git_server", "repo", "shop"]  # fixtures
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 _MANIFEST_TYPE = "application/vnd.docker.distribution.manifest.v2+json"
 
@@ -168,7 +168,6 @@ async def test_build_cannot_reach_a_private_host(shop: BuildFixture, allowed: We
         assert error.value.where == "Dockerfile"
 
 
-@pytest.mark.slow
 async def test_engine_does_not_fetch_what_the_node_took_for_something_else(
     shop: BuildFixture, private: WebServer
 ) -> None:
@@ -280,7 +279,6 @@ async def test_triggers_of_a_base_image_are_checked(
             await other.build(_builder(other, allowed.host), dockerfile="Dockerfile")
 
 
-@pytest.mark.slow
 async def test_builds_from_an_allowed_registry(shop: BuildFixture, allowed: WebServer) -> None:
     architecture = shop.engine.version()["Arch"]
     base = allowed.add_image("base", architecture, OnBuild=["ADD note /note"])
@@ -295,7 +293,6 @@ async def test_builds_from_an_allowed_registry(shop: BuildFixture, allowed: WebS
     assert shop.run(built.image) == "note baseforeign"
 
 
-@pytest.mark.slow
 async def test_failed_pull_is_reported_under_the_name_of_the_image(shop: BuildFixture, allowed: WebServer) -> None:
     allowed.add_image("other", "amd64")
     for text in (f"FROM {allowed.host}/missing:1", f"FROM {BASE}\nCOPY --from={allowed.host}/missing:1 /a /b"):

@@ -41,7 +41,6 @@ def test_defaults_follow_the_size_of_the_host(tmp_path: Path, host_mib: int, lim
 
 
 @needs_x86
-@pytest.mark.slow
 async def test_steps_are_limited_on_cgroup_v2_with_either_driver() -> None:
     async with qemu_harness() as harness:
         spec = instance_spec(harness, kind="job", command=("sh", "-c", STEPS, SCRIPT), ports=())

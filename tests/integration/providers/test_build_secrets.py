@@ -10,7 +10,7 @@ from tests.integration.providers.test_builder import BASE, BuildFixture, engine,
 
 __all__ = ["engine", "shop"]  # fixtures
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 VALUE = 'it\'s a "$ecret" `value`; 4f1c'
 

@@ -37,7 +37,7 @@ from iarnet.sources.git import GitSourceStore
 from tests.conftest import skip_missing
 from tests.support.providers.provider_harness import docker_harness, instance_spec
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 HOST = os.environ.get("DOCKER_HOST", "unix:///var/run/docker.sock")
 BASE = "busybox:stable"
@@ -169,7 +169,6 @@ async def test_full_disk_refuses_only_new_builds(shop: BuildFixture, tmp_path: P
 # Failed builds.
 
 
-@pytest.mark.slow
 async def test_failed_step_is_reported_with_its_output(shop: BuildFixture) -> None:
     shop.write_file(
         "Dockerfile", f"FROM {BASE}\nRUN echo one\nRUN echo before; printf '\\033[31mred\\033[0m\\n' >&2; exit 3\n"
@@ -185,7 +184,6 @@ async def test_failed_step_is_reported_with_its_output(shop: BuildFixture) -> No
     assert not shop.images()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "hint"),
     [
@@ -201,7 +199,6 @@ async def test_failure_has_matching_hint(shop: BuildFixture, text: str, hint: st
     assert hint in error.value.hint, error.value.details()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "where"), [("FROM busybox\nFOO bar\n", "Dockerfile:2"), ("", "Dockerfile"), ("RUN x\n", "Dockerfile")]
 )
@@ -212,7 +209,6 @@ async def test_rejects_invalid_dockerfile(shop: BuildFixture, text: str, where: 
     assert error.value.where == where
 
 
-@pytest.mark.slow
 async def test_missing_base_image_raises_image_unavailable(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", "FROM nowhere.invalid/none:1\n")
     with pytest.raises(ImageUnavailable, match=r"nowhere\.invalid/none:1") as error:
@@ -220,7 +216,6 @@ async def test_missing_base_image_raises_image_unavailable(shop: BuildFixture) -
     assert "builds.base_images" in error.value.hint
 
 
-@pytest.mark.slow
 async def test_missing_dockerfile_or_target_fails(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\n")
     with pytest.raises(BuildFailed, match="was not found in the repository"):
@@ -229,14 +224,12 @@ async def test_missing_dockerfile_or_target_fails(shop: BuildFixture) -> None:
         await shop.build(dockerfile="Dockerfile", target="production")
 
 
-@pytest.mark.slow
 async def test_rejects_dockerfile_symlink_out_of_repository(shop: BuildFixture) -> None:
     (shop.directory / "Dockerfile").symlink_to("/etc/passwd")
     with pytest.raises(BuildFailed, match="was not found in the repository"):
         await shop.build(dockerfile="Dockerfile")
 
 
-@pytest.mark.slow
 async def test_unreachable_engine_raises_provider_unavailable(shop: BuildFixture, tmp_path: Path) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\n")
     builder = DockerBuilder(f"unix://{tmp_path}/none.sock", shop.sources, DOWNLOADER, clock=lambda: NOW)
@@ -244,7 +237,6 @@ async def test_unreachable_engine_raises_provider_unavailable(shop: BuildFixture
         await shop.build(builder, dockerfile="Dockerfile")
 
 
-@pytest.mark.slow
 async def test_build_times_out(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN sleep 987\n")
     with pytest.raises(BuildFailed, match="timed out after 3 s") as error:
@@ -253,7 +245,6 @@ async def test_build_times_out(shop: BuildFixture) -> None:
     await _wait_for_exit(shop.engine, "sleep 987")
 
 
-@pytest.mark.slow
 async def test_cancelling_ends_the_build_on_the_engine(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo here && sleep 876\n")
     reached = asyncio.Event()
@@ -289,7 +280,6 @@ async def test_build_returns_labeled_image_and_log(shop: BuildFixture) -> None:
     assert sorted(shop.run(result.image, "ls", "/app").split()) == ["Dockerfile", "word.txt"]
 
 
-@pytest.mark.slow
 async def test_log_shows_padded_step_numbers_of_a_long_dockerfile(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo {shop.app} && false\n" + "RUN true\n" * 8)
     lines: list[str] = []
@@ -299,7 +289,6 @@ async def test_log_shows_padded_step_numbers_of_a_long_dockerfile(shop: BuildFix
     assert "FROM" in lines[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "instructions", [f"FROM scratch\nCOPY --from={BASE} / /\n", f"FROM {BASE}\n"], ids=["unnumbered", "padded"]
 )
@@ -319,7 +308,6 @@ async def test_log_shows_base_image_that_a_concurrent_build_has_named(shop: Buil
     assert "FROM" in result.log[0]
 
 
-@pytest.mark.slow
 async def test_unchanged_context_is_not_rebuilt(shop: BuildFixture) -> None:
     shop.write_file("web/Dockerfile", f"FROM {BASE}\nCOPY . /app\n")
     first = await shop.build(context="web", dockerfile="web/Dockerfile")
@@ -332,7 +320,6 @@ async def test_unchanged_context_is_not_rebuilt(shop: BuildFixture) -> None:
     assert changed.image != first.image
 
 
-@pytest.mark.slow
 async def test_dockerfile_outside_context_affects_tag(shop: BuildFixture) -> None:
     shop.write_file("docker/web.Dockerfile", f"FROM {BASE}\nCMD echo one\n")
     shop.write_file("web/x", "x")
@@ -342,7 +329,6 @@ async def test_dockerfile_outside_context_affects_tag(shop: BuildFixture) -> Non
     assert (shop.run(first.image), shop.run(second.image)) == ("one\n", "two\n")
 
 
-@pytest.mark.slow
 async def test_rebuilds_unlabeled_image_with_same_tag(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nCMD echo ours\n")
     builder = shop.builder()
@@ -354,7 +340,6 @@ async def test_rebuilds_unlabeled_image_with_same_tag(shop: BuildFixture) -> Non
     assert shop.run(request.image) == "ours\n"
 
 
-@pytest.mark.slow
 async def test_concurrent_requests_build_once(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo {uuid.uuid4()}\n")
     builder = shop.builder()
@@ -363,7 +348,6 @@ async def test_concurrent_requests_build_once(shop: BuildFixture) -> None:
     assert sorted(r.cached for r in results) == [False, True, True]
 
 
-@pytest.mark.slow
 async def test_builds_generated_dockerfile_in_nested_directory(shop: BuildFixture) -> None:
     shop.write_file("apps/shop/web/word.txt", "deep")
     builder = shop.builder()
@@ -373,7 +357,6 @@ async def test_builds_generated_dockerfile_in_nested_directory(shop: BuildFixtur
     assert shop.run(result.image) == "deep"
 
 
-@pytest.mark.slow
 async def test_targets_and_arguments(shop: BuildFixture) -> None:
     shop.write_file(
         "Dockerfile",
@@ -387,7 +370,6 @@ async def test_targets_and_arguments(shop: BuildFixture) -> None:
     assert not [line for line in lines if "not consumed" in line]
 
 
-@pytest.mark.slow
 async def test_applies_dockerignore(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD find /app -type f\n")
     for name in ("a.log", "keep.log", "node_modules/x/y.js", "src/secret/key", "src/secret/public", "src/main"):
@@ -400,7 +382,6 @@ async def test_applies_dockerignore(shop: BuildFixture) -> None:
     assert found == {"/app/keep.log", "/app/src/secret/public", "/app/src/main", "/app/.iarnet.Dockerfile"}
 
 
-@pytest.mark.slow
 async def test_dockerfile_specific_ignore_file_takes_precedence(shop: BuildFixture) -> None:
     shop.write_file("web.Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD find /app -type f\n")
     shop.write_file("a", "x")
@@ -411,7 +392,6 @@ async def test_dockerfile_specific_ignore_file_takes_precedence(shop: BuildFixtu
     assert set(shop.run(result.image).split()) == {"/app/a", "/app/.iarnet.Dockerfile"}
 
 
-@pytest.mark.slow
 async def test_files_keep_mode_and_get_build_time(shop: BuildFixture) -> None:
     shop.write_file("run.sh", "#!/bin/sh\necho ran\n", mode=0o755)
     shop.write_file("plain", "x")
@@ -425,7 +405,6 @@ async def test_files_keep_mode_and_get_build_time(shop: BuildFixture) -> None:
     assert "out" not in shop.run(result.image, "ls", "/app").split()
 
 
-@pytest.mark.slow
 async def test_base_images_can_be_replaced(shop: BuildFixture) -> None:
     shop.write_file(
         "Dockerfile",
@@ -449,7 +428,6 @@ async def test_supports_common_buildkit_features(shop: BuildFixture) -> None:
     assert shop.run((await shop.build(dockerfile="Dockerfile")).image) == "hello\nhello\n700\n"
 
 
-@pytest.mark.slow
 async def test_cache_mounts_are_private_to_application(shop: BuildFixture, tmp_path: Path) -> None:
     other = BuildFixture(f"{shop.app}-other", shop.directory, shop.sources, shop.engine)
     for test_app, word in ((shop, "ours"), (other, "theirs"), (shop, "again")):
@@ -460,14 +438,12 @@ async def test_cache_mounts_are_private_to_application(shop: BuildFixture, tmp_p
     await other.builder().remove_images(other.app)
 
 
-@pytest.mark.slow
 async def test_rejects_host_network_in_dockerfile(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN --network=host true\n")
     with pytest.raises(BuildFailed, match="network"):
         await shop.build(dockerfile="Dockerfile")
 
 
-@pytest.mark.slow
 async def test_supports_heredocs(shop: BuildFixture) -> None:
     shop.write_file(
         "Dockerfile", f'FROM {BASE}\nRUN <<EOF\nset -e\necho "one" > /word\necho two >> /word\nEOF\nCMD cat /word\n'
@@ -475,14 +451,12 @@ async def test_supports_heredocs(shop: BuildFixture) -> None:
     assert shop.run((await shop.build(dockerfile="Dockerfile")).image) == "one\ntwo\n"
 
 
-@pytest.mark.slow
 async def test_applies_network_mode_to_steps(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN ls /sys/class/net > /nets\nCMD cat /nets\n")
     result = await shop.build(shop.builder(network="none"), dockerfile="Dockerfile")
     assert shop.run(result.image).split() == ["lo"]
 
 
-@pytest.mark.slow
 async def test_ca_bundle_and_proxy_apply_only_during_build(shop: BuildFixture, tmp_path: Path) -> None:
     bundle = tmp_path / "ca.pem"
     bundle.write_text("a certificate\n")
@@ -496,7 +470,6 @@ async def test_ca_bundle_and_proxy_apply_only_during_build(shop: BuildFixture, t
     assert shop.run((await shop.build(builder, dockerfile="Dockerfile")).image).strip() == "a certificate"
 
 
-@pytest.mark.slow
 async def test_lines_are_redacted(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo the word is sesame; exit 1\n")
     lines: list[str] = []
@@ -511,7 +484,6 @@ async def test_lines_are_redacted(shop: BuildFixture) -> None:
 # Images
 
 
-@pytest.mark.slow
 async def test_export(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nCMD true\n")
     builder = shop.builder()
@@ -527,7 +499,6 @@ async def test_export(shop: BuildFixture) -> None:
         await anext(builder.export_image("iarnet/none:1"))
 
 
-@pytest.mark.slow
 async def test_remove_images_keeps_images_in_use(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD sleep 60\n")
     builder = shop.builder()
@@ -543,7 +514,6 @@ async def test_remove_images_keeps_images_in_use(shop: BuildFixture) -> None:
         shop.engine.remove_container(container, force=True)
 
 
-@pytest.mark.slow
 async def test_leaves_no_temporary_files(shop: BuildFixture, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     scratch = tmp_path / "scratch"
     scratch.mkdir()
@@ -565,7 +535,6 @@ async def _wait_for_exit(engine: docker.APIClient, command: str) -> None:
             await asyncio.sleep(0.1)
 
 
-@pytest.mark.slow
 async def test_overlay_is_added_on_top_of_built_image(shop: BuildFixture) -> None:
     """An overlay includes ignored files and files outside the build context."""
     shop.write_file(

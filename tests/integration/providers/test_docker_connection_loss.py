@@ -11,7 +11,7 @@ from tests.support.node.socket_proxy import proxy_docker_socket
 from tests.support.providers.docker_engine import engine_url
 from tests.unit.activities.test_errors import interceptor, is_final
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 
 class PingActivity(ActivityInboundInterceptor):

@@ -13,7 +13,7 @@ from iarnet.providers.docker.exec import COMMAND_NOT_FOUND_CODES
 from iarnet.providers.exec_result import collect_exec_result
 from tests.support.providers.provider_harness import DockerHarness, docker_harness, eventually, instance_spec
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 SECRET = ContainerFile(name="password", path="/run/secrets/password", secret="drowssap", mode=0o440, uid=7, gid=8)
 CONFIG = ContainerFile(name="conf", path="/etc/deep/er/app.conf", value="a = $b\n")

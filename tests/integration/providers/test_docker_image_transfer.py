@@ -24,7 +24,7 @@ from tests.support.providers.engine_access import open_engine_access
 from tests.support.providers.provider_harness import DockerHarness, SingleImageSource, docker_harness, instance_spec
 from tests.support.providers.remote_engine import Relay
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 LAYER_BYTES = 2 << 20
 LAYERS = 3

@@ -12,7 +12,7 @@ from iarnet.providers.docker.names import DockerNames
 from tests.support.providers.docker_engine import IMAGE, sweep
 from tests.support.providers.provider_harness import DockerHarness, docker_harness, instance_spec
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 
 @pytest.fixture

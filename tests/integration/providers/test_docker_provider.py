@@ -48,7 +48,7 @@ from tests.support.providers.provider_harness import (
 )
 from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls, relay, ssh_host
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
 TCP = HealthCheck(type="tcp", port=PORT, timeout_s=TIMEOUT_S)

@@ -11,7 +11,7 @@ from iarnet.providers.docker_engine.client import connect_docker_engine
 from iarnet.providers.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from tests.support.providers.docker_engine import engine_url
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 
 async def test_closing_a_stream_as_it_ends_does_not_break_the_next_request() -> None:

@@ -24,7 +24,7 @@ from tests.support.stores import new_store
 from workers.adapters.internal import OwnEngine
 from workers.adapters.process_engines import ProcessEngineRegistrar
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 
 @dataclass

@@ -34,7 +34,7 @@ from tests.support.stores import new_store
 from tests.unit.activities.test_failover import Cluster
 from tests.unit.activities.test_planning import OWNER, clock
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 MANIFEST_LIST = "application/vnd.docker.distribution.manifest.list.v2+json"

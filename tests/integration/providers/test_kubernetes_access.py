@@ -56,7 +56,6 @@ async def test_names_each_missing_verb(kube: KubernetesCluster) -> None:
     assert ("nodes", "cluster-wide") in {(p.resource, p.scope) for p in health.missing_permissions if p.feature}
 
 
-@pytest.mark.slow
 async def test_follows_rotation_of_the_service_account_token(kube: KubernetesCluster, tmp_path: Path) -> None:
     namespace = kube.create_namespace()
     first, second = kube.create_service_account(namespace), kube.create_service_account(namespace)
@@ -71,7 +70,6 @@ async def test_follows_rotation_of_the_service_account_token(kube: KubernetesClu
         assert await read_user(client) == second.name
 
 
-@pytest.mark.slow
 async def test_own_kubeconfig_may_run_a_credential_plugin(kube: KubernetesCluster, tmp_path: Path) -> None:
     account = kube.create_service_account(kube.create_namespace())
     version = "client.authentication.k8s.io/v1"
@@ -83,7 +81,6 @@ async def test_own_kubeconfig_may_run_a_credential_plugin(kube: KubernetesCluste
         assert await read_user(client) == account.name
 
 
-@pytest.mark.slow
 async def test_registers_the_service_account_of_the_pod(kube: KubernetesCluster, tmp_path: Path) -> None:
     namespace = kube.create_namespace()
     account = kube.create_service_account(namespace, rules=to_manifests(RULES))
@@ -100,7 +97,6 @@ async def test_registers_the_service_account_of_the_pod(kube: KubernetesCluster,
         assert (await check_provider_access(provider)).reachable
 
 
-@pytest.mark.slow
 async def test_account_without_optional_permissions_has_no_forwarding_and_no_usage(kube: KubernetesCluster) -> None:
     namespace = kube.create_namespace()
     account = kube.create_service_account(namespace, rules=to_manifests(rule for rule in RULES if not rule.feature))

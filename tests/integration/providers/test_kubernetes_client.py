@@ -29,7 +29,7 @@ from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.kubernetes_cluster import TIMEOUT_S, KubernetesCluster
 from tests.support.providers.provider_harness import eventually
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 
 @asynccontextmanager

@@ -20,7 +20,7 @@ from tests.support.providers.kubernetes_harness import kubernetes_harness
 from tests.support.providers.provider_harness import PORT, PlainSecrets, eventually, instance_spec
 from tests.support.stores import new_store
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 
 @pytest.fixture

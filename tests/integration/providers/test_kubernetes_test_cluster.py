@@ -16,7 +16,7 @@ from tools.cluster.hosts import run_program
 from tools.cluster.kubernetes.init import KUBELET_SYSCTLS
 from tools.cluster.kubernetes.supervisor import ensure_cluster, is_running
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 
 def test_a_pod_pulls_from_the_mirror_writes_to_a_volume_and_resolves_names(kube: KubernetesCluster) -> None:

@@ -49,7 +49,7 @@ from tests.support.providers.kubernetes_harness import CLUSTER_TIMEOUT_S, Kubern
 from tests.support.providers.private_registry import run_private_registry
 from tests.support.providers.provider_harness import PORT, PlainSecrets, instance_spec
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 DATA = Volume(name="data", path="/data")
 ROOT_CHECK = HealthCheck(type="http", port=PORT)

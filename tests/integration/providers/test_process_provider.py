@@ -41,9 +41,7 @@ _INTERPRETER = Path(sys.executable).resolve()
 only_sandbox = pytest.mark.parametrize("host", ["sandbox"], indirect=True)
 
 
-@pytest.fixture(
-    params=[pytest.param(m, marks=[] if m in ("sandbox", "user-rlimits") else [pytest.mark.slow]) for m in _MODES]
-)
+@pytest.fixture(params=_MODES)
 async def host(request: pytest.FixtureRequest) -> AsyncIterator[ProcessHarness]:
     if request.param.startswith("user"):
         require_root()
@@ -312,7 +310,6 @@ async def run_as_unprivileged_node() -> None:
             await check(harness, f"sleep 280.{secrets.randbelow(10**9)}")
 
 
-@pytest.mark.slow
 async def test_unprivileged_node_needs_a_sandbox_and_confines_tasks_with_it() -> None:
     if not os.geteuid() and not all(each.stat().st_mode & 1 for each in _INTERPRETER.parents):
         skip_missing("a Python interpreter that every user can run")

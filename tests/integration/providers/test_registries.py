@@ -30,7 +30,7 @@ from tests.support.providers.private_registry import PASSWORD, PrivateRegistry, 
 
 __all__ = ["engine", "shop"]
 
-pytestmark = pytest.mark.docker
+pytestmark = pytest.mark.needs("docker")
 
 LOOPBACK = "127.0.0.1"
 """Allows a registry and its token service, which has another port."""

@@ -19,7 +19,7 @@ from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
 from tests.support.providers.provider_harness import instance_spec
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 
 @pytest.fixture

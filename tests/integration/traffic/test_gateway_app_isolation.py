@@ -19,8 +19,6 @@ from tests.support.traffic.gateway_harness import (
     run_gateway_harness,
 )
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:

@@ -13,8 +13,6 @@ from tests.integration.traffic.test_gateway_domains import OTHER, SHOP, SIGNER, 
 from tests.support.ports import find_free_port
 from tests.support.traffic.gateway_harness import WITHIN_S, GatewayHarness, Replica, instance, run_gateway_harness
 
-pytestmark = pytest.mark.slow
-
 PROXY, STRANGER = "127.0.5.1", "127.0.6.1"
 CLIENT = "198.51.100.7"
 FORWARDED = {

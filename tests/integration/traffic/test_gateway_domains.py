@@ -31,8 +31,6 @@ from tests.support.traffic.gateway_harness import (
     run_gateway_harness,
 )
 
-pytestmark = pytest.mark.slow
-
 SHOP, OTHER = "shop.example.org", "www.example.org"
 SIGNER = Signer()
 UPGRADE = b"GET / HTTP/1.1\r\nhost: %s\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n"

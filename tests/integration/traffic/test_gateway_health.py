@@ -25,8 +25,6 @@ from tests.support.traffic.gateway_harness import (
     run_gateway_harness,
 )
 
-pytestmark = pytest.mark.slow
-
 TCP = HealthCheck(type="tcp", interval_s=0.4, timeout_s=WITHIN_S, retries=2)
 
 

@@ -166,7 +166,6 @@ async def test_drain_waits_for_a_request_from_another_gateway(providers: Provide
     assert len(await providers.all.traffic_stats("shop")) == 1
 
 
-@pytest.mark.slow
 async def test_unreachable_gateway_blocks_nothing_and_catches_up(
     providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -181,7 +180,6 @@ async def test_unreachable_gateway_blocks_nothing_and_catches_up(
     await providers.wait_for_responders("far", new.name)
 
 
-@pytest.mark.slow
 async def test_lost_provider_gets_traffic_only_while_it_has_the_last_endpoint(providers: Providers) -> None:
     await providers.serve("near", "far")
     far = await providers.admit("far", 1)
@@ -194,7 +192,6 @@ async def test_lost_provider_gets_traffic_only_while_it_has_the_last_endpoint(pr
     await providers.wait_for_responders("near", near.name, far.name)
 
 
-@pytest.mark.slow
 async def test_admission_needs_a_tunnel_unless_the_whole_app_moves(
     providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -213,7 +210,6 @@ async def test_admission_needs_a_tunnel_unless_the_whole_app_moves(
     await providers.admit("far", 2)
 
 
-@pytest.mark.slow
 async def test_local_gateway_serves_the_domain_of_an_app_on_a_peer(providers: Providers) -> None:
     await providers.serve("far")
     await providers.admit("far", 1)

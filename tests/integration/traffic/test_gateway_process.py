@@ -17,8 +17,6 @@ from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from tests.support.traffic.gateway_harness import ContinuousLoad, eventually, http_get, run_gateway_harness
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def paths(tmp_path: Path) -> AsyncIterator[EnvoyPaths]:

@@ -80,7 +80,6 @@ async def test_only_a_gateway_that_cannot_be_dialed_gets_a_relay(sites: Sites) -
         await hub.relays.answer("a", b"{")
 
 
-@pytest.mark.slow
 async def test_a_relay_is_restarted_and_drops_a_revoked_member(sites: Sites) -> None:
     hub = Member(await sites.add("hub"))
     hidden = Member(await sites.add("hidden", sites.internet.add_host_behind_nat()), hub)
@@ -113,7 +112,6 @@ async def test_a_relay_is_restarted_and_drops_a_revoked_member(sites: Sites) -> 
             running.cancel()
 
 
-@pytest.mark.slow
 async def test_members_that_claim_the_keys_of_others_do_not_break_a_relay(sites: Sites) -> None:
     hub = Member(await sites.add("hub"))
     hidden = Member(await sites.add("hidden", sites.internet.add_host_behind_nat()), hub)

@@ -49,7 +49,7 @@ from workers.adapters.local_envoy import start_local_gateway
 from workers.adapters.remote_envoy import start_remote_gateway
 from workers.adapters.remote_gateways import DEFAULT_GATEWAY_IMAGE
 
-pytestmark = [pytest.mark.slow, pytest.mark.docker]
+pytestmark = pytest.mark.needs("docker")
 
 Transport = Callable[[str, Path], AbstractAsyncContextManager[GatewayContainer]]
 SLEEP = ("sleep", "1000000")

@@ -87,7 +87,6 @@ async def test_the_address_follows_the_primary_without_any_node(database: Databa
     await database.wait_for("b", READ, "a primary")
 
 
-@pytest.mark.slow
 async def test_connections_to_a_silent_primary_are_closed(database: Database) -> None:
     idle = await database.open("a")
 
@@ -98,7 +97,6 @@ async def test_connections_to_a_silent_primary_are_closed(database: Database) ->
     assert await database.greet("a") == "c primary"
 
 
-@pytest.mark.slow
 async def test_updates_and_restarts_never_lead_to_a_replica(database: Database) -> None:
     a, app = database.sites["a"], database.app
     established = await database.open("a")
@@ -119,7 +117,6 @@ async def test_updates_and_restarts_never_lead_to_a_replica(database: Database) 
     assert {*await asyncio.gather(*(database.greet("a") for _ in range(30)))} == {"c primary"}
 
 
-@pytest.mark.slow
 async def test_a_connection_without_a_primary_is_closed_in_the_end(database: Database) -> None:
     idle = await database.open("a")
     database.members["b"].role = "replica"
@@ -128,7 +125,6 @@ async def test_a_connection_without_a_primary_is_closed_in_the_end(database: Dat
     assert await read_greeting(await database.sites["a"].connect(WRITE), within_s=90) == ""
 
 
-@pytest.mark.slow
 async def test_a_component_gains_and_loses_backends_behind_one_listener(tmp_path: Path) -> None:
     async with run_gateway_harness(tmp_path) as harness, AsyncExitStack() as stack:
         gateway, port, read, check = harness.gateway, harness.port, find_free_port(), find_free_port()

@@ -21,8 +21,6 @@ from tests.support.traffic.gateway_harness import (
     run_gateway_harness,
 )
 
-pytestmark = pytest.mark.slow
-
 UPGRADE = b"GET / HTTP/1.1\r\nHost: api\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n"
 
 

@@ -19,8 +19,6 @@ from tests.support.ports import find_free_port
 from tests.support.providers.remote_engine import CertificateAuthority
 from tests.support.traffic.gateway_harness import GatewayHarness, Replica, eventually, run_gateway_harness
 
-pytestmark = pytest.mark.slow
-
 TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 EXPORT_TIMEOUT_S = 60
 

@@ -29,8 +29,6 @@ from tests.support.traffic.gateway_harness import (
     run_gateway_harness,
 )
 
-pytestmark = pytest.mark.slow
-
 HISTOGRAM_TIMEOUT_S = 20.0
 """Envoy merges its threads' histograms only every five seconds."""
 

@@ -179,7 +179,6 @@ async def test_every_protocol_reaches_a_remote_endpoint(pair: tuple[Site, Site])
 
 
 @pytest.mark.parametrize("port", [TCP, HTTP], ids=["tcp", "http"])
-@pytest.mark.slow
 async def test_a_slow_client_receives_all_that_a_server_sent_before_closing(
     pair: tuple[Site, Site], port: ServedPort
 ) -> None:
@@ -204,7 +203,6 @@ async def test_a_slow_client_receives_all_that_a_server_sent_before_closing(
 
 
 @pytest.mark.parametrize("port", [TCP, HTTP], ids=["tcp", "http"])
-@pytest.mark.slow
 async def test_a_server_that_has_finished_sending_still_receives(pair: tuple[Site, Site], port: ServedPort) -> None:
     a, b = pair
     received = asyncio.get_running_loop().create_future()
@@ -225,7 +223,6 @@ async def test_a_server_that_has_finished_sending_still_receives(pair: tuple[Sit
     assert await asyncio.wait_for(received, WITHIN_S) == b"\0thanks"
 
 
-@pytest.mark.slow
 async def test_requests_are_balanced_retried_and_drained_per_endpoint(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     release = asyncio.Event()
@@ -260,7 +257,6 @@ async def has_requests(site: Site, instance: str) -> bool:
 
 
 @pytest.mark.parametrize("failure", ["killed", "silent"])
-@pytest.mark.slow
 async def test_a_dead_gateway_is_ejected_and_no_new_request_fails(sites: Sites, failure: str) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     for site in (a, b):
@@ -289,7 +285,6 @@ async def test_a_dead_gateway_is_ejected_and_no_new_request_fails(sites: Sites, 
     assert await a.tunnels.list_reachable("shop") == {"b": {"tcp"}}
 
 
-@pytest.mark.slow
 async def test_connections_to_a_silent_host_are_closed(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     await b.serve(HTTP.port, http_server("b"))
@@ -341,7 +336,6 @@ async def test_a_plain_tcp_connection_reaches_only_the_endpoints_of_its_app(site
     assert len(accepted) == 1
 
 
-@pytest.mark.slow
 async def test_grpc_calls_and_health_checks_cross_a_tunnel(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
 
@@ -462,7 +456,6 @@ async def test_a_participant_that_is_cut_off_loses_its_open_connections(sites: S
     assert await post(a) == "b"
 
 
-@pytest.mark.slow
 async def test_connections_that_nobody_reads_do_not_block_others(pair: tuple[Site, Site]) -> None:
     a, b = pair
     blocked: list[asyncio.StreamWriter] = []
@@ -494,7 +487,6 @@ def connection_limit(monkeypatch: pytest.MonkeyPatch) -> int:
     return 30
 
 
-@pytest.mark.slow
 async def test_silent_strangers_get_a_limited_number_of_connections(
     connection_limit: int, pair: tuple[Site, Site]
 ) -> None:
@@ -512,7 +504,6 @@ async def test_silent_strangers_get_a_limited_number_of_connections(
     assert 0 < sum(not reader.at_eof() for reader, _ in silent) <= connection_limit
 
 
-@pytest.mark.slow
 async def test_traffic_continues_while_the_nodes_restart(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     await b.serve(TCP.port, echo)

@@ -39,7 +39,7 @@ from tests.support.providers.kubernetes_harness import CLUSTER_TIMEOUT_S, Kubern
 from tests.support.providers.provider_harness import PlainSecrets
 from tests.support.stores import new_store
 
-pytestmark = [pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.needs("docker")
 
 SERVE = "mkdir -p /tmp/p && echo hello > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p"
 

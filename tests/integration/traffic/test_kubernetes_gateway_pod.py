@@ -35,8 +35,6 @@ from tests.support.traffic.gateway_harness import eventually
 from tests.support.traffic.role_servers import RoleServer, build_role_ports, read_greeting
 from tests.support.traffic.tunnel_sites import INSTANCE_IP, App, Site, open_sites
 
-pytestmark = pytest.mark.slow
-
 WITHIN_S = 120.0
 WEB = ServedPort(component="web", port=8080)
 API = ServedPort(component="api", port=8000)

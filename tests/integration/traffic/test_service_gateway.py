@@ -32,7 +32,6 @@ from tests.support.traffic.http_backend import Backend, run_backend
 from workers.adapters.services import open_service_registry
 
 API, OTHER = ServiceId("default", "api"), ServiceId("default", "other")
-slow = pytest.mark.slow
 
 
 @dataclass
@@ -131,7 +130,6 @@ async def test_call_passes_request_and_response_unchanged(site: Site, backend: B
         assert await site.find_envoy() is None
 
 
-@slow
 async def test_failing_endpoint_leaves_the_rotation_and_returns(registry: ServiceRegistry, backend: Backend) -> None:
     with run_backend() as second:
         await register(registry, backend.url, second.url, health_check="/health", circuit_breaker={"open_s": 1})
@@ -157,7 +155,6 @@ async def test_failing_endpoint_leaves_the_rotation_and_returns(registry: Servic
         assert (await registry.get_service(OTHER)).status == "healthy"
 
 
-@slow
 async def test_timeout_and_circuit_breaker(registry: ServiceRegistry, backend: Backend) -> None:
     await register(registry, backend.url, circuit_breaker={"max_requests": 1}, timeout_s=200)
     waiting = asyncio.create_task(call(registry, "/wait"))
@@ -183,7 +180,6 @@ async def test_timeout_and_circuit_breaker(registry: ServiceRegistry, backend: B
         await call(registry)
 
 
-@slow
 async def test_expired_service_gets_no_calls_until_it_is_renewed(
     site: Site, registry: ServiceRegistry, backend: Backend
 ) -> None:
@@ -206,7 +202,6 @@ async def test_expired_service_gets_no_calls_until_it_is_renewed(
     assert (await call(registry)).status == 200
 
 
-@slow
 async def test_direct_calls_need_the_key_and_outlive_the_node(site: Site, backend: Backend) -> None:
     async with open_client() as client:
 
@@ -250,7 +245,6 @@ async def test_direct_calls_need_the_key_and_outlive_the_node(site: Site, backen
             await wait_until(serves_again)
 
 
-@slow
 async def test_unusual_registration_does_not_block_others(registry: ServiceRegistry, backend: Backend) -> None:
     """Envoy rejects a whole file for one invalid service, so whatever passes validation must be valid for it."""
     hosts = ("127.0.0.1", "localhost", "2130706433", "0x7f000001", "[::1]", "[::ffff:127.0.0.1]")
@@ -262,7 +256,6 @@ async def test_unusual_registration_does_not_block_others(registry: ServiceRegis
     assert (await call(registry)).status == 200
 
 
-@slow
 async def test_port_in_use_refuses_exposing_but_not_calls(site: Site, backend: Backend) -> None:
     with socket.create_server(("127.0.0.1", 0)) as occupant:
         async with site.open(f"127.0.0.1:{occupant.getsockname()[1]}") as registry:
@@ -273,7 +266,6 @@ async def test_port_in_use_refuses_exposing_but_not_calls(site: Site, backend: B
             assert (await call(registry)).status == 200
 
 
-@slow
 async def test_tls_is_verified_and_offered(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     signer, files = Signer(), {name: site.directory / f"{name}.pem" for name in ("ca", "good", "misnamed", "foreign")}
     files["ca"].write_text(signer.pem)
@@ -295,7 +287,6 @@ async def test_tls_is_verified_and_offered(site: Site, monkeypatch: pytest.Monke
             assert (url.startswith("https:"), response.json()["port"]) == (True, good.port)
 
 
-@slow
 async def test_name_that_moves_to_a_metadata_address_leaves_the_gateway(
     site: Site, registry: ServiceRegistry, backend: Backend, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -14,6 +14,7 @@ import pytest
 from playwright.sync_api import Browser, BrowserContext, ConsoleMessage, Page, ViewportSize, expect, sync_playwright
 
 from tests.conftest import skip_missing
+from tests.support.tiers import require
 
 ROOT = Path(__file__).parents[3]
 TIMEOUT_MS = 60_000
@@ -50,6 +51,7 @@ def launch_chromium(*, hide_network_changes: bool = True, program: str | None = 
 
     With `hide_network_changes`, containers that start on this machine do not make its requests fail.
     """
+    require("browser")
     program = program or shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
     if not program:
         skip_missing("Chromium")

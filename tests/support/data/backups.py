@@ -11,11 +11,13 @@ from typing import Any
 
 from iarnet.models.backup import Backup
 from tests.conftest import skip_missing
+from tests.support.tiers import require
 
 MIDNIGHT = datetime(2026, 12, 24, tzinfo=UTC)
 
 
 def require_restic() -> None:
+    require("debian-package")
     if not shutil.which("restic"):
         skip_missing("restic")
 
@@ -28,6 +30,7 @@ def build_backup(number: int = 1, **fields: Any) -> Backup:
 @contextmanager
 def mount_small_disk(disk: Path) -> Iterator[Path]:
     """Mount a file system of 4 MiB on a new directory."""
+    require("root")
     disk.mkdir()
     if os.geteuid() or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "none", disk], timeout=60).returncode:
         skip_missing("the right to mount a file system")

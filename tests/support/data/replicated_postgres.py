@@ -6,6 +6,7 @@ from tests.conftest import skip_missing
 from tests.support.node.cluster import Cluster, ClusterNode
 from tests.support.node.three_hosts import start_three_hosts
 from tests.support.providers.docker_engine import IMAGE, engine_url
+from tests.support.tiers import require
 
 PATRONI_IMAGE = "iarnet-postgres-patroni:15"
 """`postgres:15` with Patroni and etcd, on which the members' Dockerfile installs nothing."""
@@ -16,6 +17,7 @@ POSTGRES_HOST_SETTINGS = {"IARNET_SHARING__IMAGES": "postgres:15"}
 
 def require_patroni_image() -> None:
     """Skip the test unless the machine's engine has `PATRONI_IMAGE`."""
+    require("third-party")
     argv = ["docker", "--host", engine_url(), "image", "inspect", PATRONI_IMAGE]
     if subprocess.run(argv, capture_output=True, timeout=60, check=False).returncode:
         skip_missing(f"the image {PATRONI_IMAGE} (`python3 tools/setup/machine.py images --all` builds it)")

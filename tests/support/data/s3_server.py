@@ -12,6 +12,7 @@ import httpx
 from tests.conftest import skip_missing
 from tests.support.node.harness import until
 from tests.support.node.hosts import Host
+from tests.support.tiers import require
 
 ACCESS_KEY, SECRET_KEY = "test-access-key", "test-secret-key"
 _SETUP = Path(__file__).parents[3] / "tools" / "setup" / "machine.py"
@@ -21,6 +22,7 @@ _SERVERS = ("master", "volume", "filer", "s3")
 @contextmanager
 def run_s3_server(directory: Path, host: Host | None = None) -> Iterator[str]:
     """Run the server for the block, and yield its URL."""
+    require("third-party")
     found = subprocess.run([sys.executable, _SETUP, "seaweedfs"], capture_output=True, text=True, timeout=900)
     if found.returncode:
         skip_missing("SeaweedFS")

@@ -16,6 +16,7 @@ import httpx
 
 from tests.conftest import skip_missing
 from tests.support.node.harness import HTTP, until
+from tests.support.tiers import require
 
 
 @dataclass
@@ -66,6 +67,7 @@ def run_webhook() -> Iterator[Webhook]:
 @contextmanager
 def run_alertmanager(directory: Path, webhook: Webhook) -> Iterator[int]:
     """Run an Alertmanager that passes alerts and resolutions on to a webhook, and yield its port."""
+    require("third-party")
     if not (program := shutil.which("prometheus-alertmanager")):
         skip_missing("Alertmanager (`python3 tools/setup/machine.py alertmanager`)")
     route = {"receiver": "hook", "group_by": ["alertname", "app"], "group_wait": "0s", "group_interval": "1s"}

@@ -10,6 +10,7 @@ import psutil
 
 from tests.conftest import skip_missing
 from tests.support.node.harness import NodeProcess
+from tests.support.tiers import require
 from workers.temporal.embedded_server import find_temporal_processes
 
 _IS_V2 = Path("/sys/fs/cgroup/cgroup.controllers").exists()
@@ -46,6 +47,7 @@ class CpuQuota:
 @contextmanager
 def limit_cpu(node: NodeProcess, cores: float) -> Iterator[CpuQuota]:
     """Limit a node, its Temporal and its Envoy together to a share of a core. Skips without the right to."""
+    require("root")
     if not os.access(_ROOT, os.W_OK) or (
         _IS_V2 and "cpu" not in (_ROOT / "cgroup.subtree_control").read_text().split()
     ):

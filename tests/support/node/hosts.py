@@ -14,6 +14,7 @@ from tests.conftest import skip_missing
 from tests.support.node import node_fork
 from tests.support.node.command_line import CommandResult, run_cli, start_fork_server
 from tests.support.node.harness import HTTP, NodeProcess, Process
+from tests.support.tiers import require
 from tools.cluster.hosts import Host, Internet, enter_namespace
 
 __all__ = ["Host", "HostedNode", "Internet", "create_internet"]
@@ -22,6 +23,7 @@ __all__ = ["Host", "HostedNode", "Internet", "create_internet"]
 @contextmanager
 def create_internet() -> Iterator[Internet]:
     """Yield an empty network. Skips without root, iproute2 and iptables, except in CI."""
+    require("root")
     if os.geteuid() != 0:
         skip_missing("permission to create network namespaces (root)")
     if not all(map(shutil.which, ("ip", "iptables", "sysctl"))):

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.conftest import skip_missing
+from tests.support.tiers import require
 
 ROOT = Path(__file__).parents[3]
 SDK = ROOT / "sdk"
@@ -58,6 +59,7 @@ def build_typescript() -> Sdk:
 
 
 def build_go(directory: Path) -> Sdk:
+    require("third-party")
     if not shutil.which("go"):
         skip_missing("Go")
     _generate("go")

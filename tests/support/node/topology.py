@@ -23,6 +23,7 @@ from tests.support.node.harness import PROGRAMS, NodeProcess, list_tls_options, 
 from tests.support.ports import find_free_port
 from tests.support.processes import bind_to_parent
 from tests.support.providers.docker_engine import sweeping_client
+from tests.support.tiers import require
 
 ROOT = Path(__file__).parents[3]
 FILE = ROOT / "docker-compose.temporal.yml"
@@ -223,6 +224,7 @@ def run_processes(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
 
 
 def _programs(name: str) -> Path:
+    require("third-party")
     command = [sys.executable, str(ROOT / "tools" / "setup" / "machine.py"), name]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
     if done.returncode:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.conftest import skip_missing
+from tests.support.tiers import require
 
 
 def create_device(
@@ -16,6 +17,7 @@ def create_device(
 
     A container that is granted the device has it at the same path. Deleting the file makes the device unhealthy.
     """
+    require("root")
     directory.mkdir(parents=True, exist_ok=True)
     try:
         os.mknod(directory / id, stat.S_IFCHR | 0o666, Path(os.devnull).stat().st_rdev)

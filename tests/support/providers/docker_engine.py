@@ -18,6 +18,7 @@ import docker.errors
 from iarnet.providers.docker.borrowed_images import name_borrower_repository
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from tests.conftest import skip_missing
+from tests.support.tiers import require
 
 IMAGE = "busybox:stable"
 # More concurrent removals make the engine slower.
@@ -27,12 +28,17 @@ _OWNERS = re.compile(r"\b(t(?:est-)?[0-9a-f]{8})(?:-[0-9a-f]{6})?(?:\.[0-9a-f]{1
 _LOCKS = Path(tempfile.gettempdir()) / f"iarnet-tests-{os.getuid()}"
 
 
-@cache
 def engine_url() -> str:
     """Return the engine's URL, after removing the leftovers of killed runs, whose names could conflict.
 
     Skips if no engine responds or the base image is missing; in CI that is a failure.
     """
+    require("docker")
+    return _connect()
+
+
+@cache
+def _connect() -> str:
     url = os.environ.get("DOCKER_HOST") or "unix:///var/run/docker.sock"
     try:
         client: Any = docker.APIClient(base_url=url, version="auto")

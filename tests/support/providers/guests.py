@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.conftest import skip_missing
+from tests.support.tiers import require
 
 GUEST_MEMORY_BYTES = 128 * 1024**2
 
@@ -25,6 +26,7 @@ needs_x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="virtual m
 @cache
 def find_guest(name: str = "minimal") -> Path:
     """Return a guest's image, or skip the test if QEMU is missing."""
+    require("third-party")
     if not (shutil.which("qemu-system-x86_64") and shutil.which("qemu-img")):
         skip_missing("QEMU (`python3 tools/setup/machine.py guest minimal` installs it)")
     built = subprocess.run([sys.executable, _MACHINE, "guest", name], capture_output=True, text=True, timeout=1800)

@@ -14,6 +14,7 @@ from typing import Any
 
 from tests.conftest import skip_missing
 from tests.support.providers.docker_engine import engine_url
+from tests.support.tiers import require
 from tools.cluster.hosts import ClusterError
 from tools.cluster.kubernetes.resources import build_static_volumes, push_image
 from tools.cluster.kubernetes.supervisor import ensure_cluster, install_programs, stop_cluster
@@ -197,6 +198,7 @@ def run_private_cluster(directory: Path) -> Iterator[KubernetesCluster]:
 
 @cache
 def _require_programs() -> Path:
+    require("kubernetes")
     if os.geteuid() != 0:
         skip_missing("permission to run a Kubernetes cluster (root)")
     try:

@@ -16,6 +16,7 @@ from tests.conftest import skip_missing
 from tests.support.node.harness import until
 from tests.support.ports import find_free_address
 from tests.support.providers.registry_tokens import run_token_service
+from tests.support.tiers import require
 
 USERNAME, PASSWORD = "ada", "correct horse:battery"
 READER, READER_PASSWORD = "grace", "only to read"
@@ -64,6 +65,7 @@ def run_private_registry(
 
     htpasswd lets every account push, so `with_reader` uses a token service instead.
     """
+    require("debian-package")
     if not shutil.which("docker-registry"):
         skip_missing("docker-registry")
     directory.mkdir()

@@ -21,6 +21,7 @@ from iarnet.providers.process.options import ProcessOptions
 from iarnet.providers.process.provider import ProcessProvider
 from tests.conftest import skip_missing
 from tests.support.providers.provider_harness import PlainSecrets, eventually
+from tests.support.tiers import require
 
 # Like the test container, it serves HTTP and runs the shell commands that it reads from a pipe.
 _MAIN_SCRIPT = """
@@ -122,6 +123,7 @@ def create_public_directory() -> Iterator[Path]:
 
 def require_sandbox(options: ProcessOptions = ProcessOptions(work_dir=Path())) -> Isolation:
     """Return this machine's isolation, or skip the test unless it includes a sandbox."""
+    require("debian-package")
     try:
         isolation = detect_isolation(options)
     except PrerequisiteMissing as error:

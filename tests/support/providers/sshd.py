@@ -10,6 +10,7 @@ from pathlib import Path
 
 from tests.conftest import skip_missing
 from tests.support.ports import find_free_port
+from tests.support.tiers import require
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin")
 _START_TIMEOUT_S = 20.0
@@ -19,6 +20,7 @@ class Sshd:
     """Listens on a free loopback port, accepts the keys passed to `allow` and records the requested commands."""
 
     def __init__(self, directory: Path) -> None:
+        require("debian-package")
         if SSHD is None:
             skip_missing("sshd (openssh-server)")
         directory.mkdir(mode=0o700, exist_ok=True)

@@ -20,6 +20,7 @@ from iarnet.traffic.certificates.internal_ca import InternalCA
 from tests.conftest import skip_missing
 from tests.support.ports import find_free_port
 from tests.support.processes import bind_to_parent
+from tests.support.tiers import require
 from tests.support.traffic.gateway_harness import WITHIN_S
 from workers.node import utc_now
 
@@ -115,6 +116,7 @@ class ChallengeServer:
 
 
 def find_pebble_programs() -> Path:
+    require("third-party")
     done = subprocess.run(
         [sys.executable, SETUP / "machine.py", "pebble"], capture_output=True, text=True, timeout=600, check=False
     )

@@ -321,7 +321,6 @@ async def test_singleton_stops_before_it_starts_elsewhere(cluster: Cluster) -> N
     assert cluster.locate("clock") == ["two"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 async def test_singleton_never_runs_twice(cluster: Cluster, seed: int) -> None:
     """Updates and moves alternate with partitions, some of which the controller has not noticed yet."""

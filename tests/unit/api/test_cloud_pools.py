@@ -10,8 +10,6 @@ from api.context import ApiContext
 from tests.support.providers.cloud import CREDENTIAL, KEY_ID, SECRET_KEY, Ec2, run_ec2
 from tests.support.users import add_user, bearer
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(scope="module")
 def ec2() -> Iterator[Ec2]:

@@ -112,7 +112,6 @@ def test_examples_of_the_guide_are_valid() -> None:
     assert [validate(load_schema(), parse(each)) for each in examples] == [[]] * 3
 
 
-@pytest.mark.slow
 def test_api_starts_without_importing_strawberry() -> None:
     script = "import sys, api.app; assert not {'strawberry', 'graphql'} & sys.modules.keys()"
     subprocess.run([sys.executable, "-c", script], check=True, timeout=120)
@@ -148,7 +147,7 @@ async def test_links_lead_to_related_objects(client: httpx.AsyncClient) -> None:
     assert app["revisions"][0]["components"][0] == {"pullPolicy": "missing", "rewriteSource": True}
 
 
-@pytest.mark.parametrize("count", [20, pytest.param(1000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [20, pytest.param(1000, marks=pytest.mark.release)])
 async def test_number_of_statements_is_independent_of_the_number_of_apps(
     shop: ApiContext, client: httpx.AsyncClient, count: int
 ) -> None:

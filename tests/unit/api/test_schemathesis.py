@@ -32,6 +32,8 @@ from workers.payload_converter import DATA_CONVERTER
 from workers.temporal.embedded_server import find_temporal_binary
 from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
 
+pytestmark = pytest.mark.release
+
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
 # Fixed seed. The timeout is long because starting a workflow can be slow on a busy machine.
@@ -114,7 +116,6 @@ async def _authority() -> str:
     return "-----BEGIN CERTIFICATE-----\n"
 
 
-@pytest.mark.slow
 @pytest.mark.search
 @pytest.mark.timeout(SEARCH_TIMEOUT_S)
 async def test_api_conforms_to_openapi_schema(address: str, tmp_path: Path) -> None:

@@ -114,7 +114,6 @@ def test_prediction_is_the_increase_that_followed_a_day_earlier() -> None:
     assert decide_at_once(build_policy(), 1, requests_per_s=Load(10, True, 40)) == 5
 
 
-@pytest.mark.slow
 def test_prediction_shortens_under_provisioning() -> None:
     rates = generate_rates(2, Random(1))
     assert simulate(PREDICTIVE, rates).under_provisioned_min < simulate(REACTIVE, rates).under_provisioned_min

@@ -4,7 +4,6 @@ import json
 from collections.abc import Callable
 
 import httpx
-import pytest
 from typer.testing import Result
 
 from tests.support.users import PASSWORD
@@ -36,7 +35,6 @@ def test_service_account_gets_a_token_for_one_project(call: Callable[..., Result
     assert "pipeline" not in succeed(call("admin", "users"))
 
 
-@pytest.mark.slow
 def test_password_is_set_changed_and_reset(node: RunningNode, call: Callable[..., Result]) -> None:
     def log_in(password: str) -> str:
         body = {"username": "grace", "password": password}

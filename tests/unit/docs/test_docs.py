@@ -115,8 +115,8 @@ def test_something_is_marked_as_runnable() -> None:
 
 def test_the_test_command_of_the_readme_is_what_ci_runs() -> None:
     assert re.search(r"^make test\b", (ROOT / "README.md").read_text(), re.MULTILINE)
-    last = (ROOT / ".ci" / "run").read_text().splitlines()[-2:]
-    assert last == [f"make --no-print-directory {target}" for target in ("test", "journeys")]
+    last = (ROOT / ".ci" / "run").read_text().splitlines()[-3:]
+    assert last == [f"make --no-print-directory {target}" for target in ("test", "test-system", "journeys")]
 
 
 def test_readme_is_short() -> None:

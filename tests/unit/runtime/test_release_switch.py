@@ -74,7 +74,6 @@ def install(directory: Path, trial: str, **fields: float | str) -> Installation:
     return Installation(directory, upgrade)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("trial", "outcomes"), [("true", {"old", "new"}), ("false", {"old"})])
 def test_a_kill_before_any_effect_leaves_one_version_with_its_data(
     tmp_path: Path, trial: str, outcomes: set[str]

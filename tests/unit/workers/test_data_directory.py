@@ -43,7 +43,6 @@ def test_directory_of_another_version_is_refused_untouched(
     assert (hint in raised.value.hint, hash_directory(tmp_path)) == (True, before)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     ["up", "node temporal rebuild", "node migrate postgresql://127.0.0.1:1/x", "node backup create b --key-file k"],

@@ -16,7 +16,8 @@ from tests.support.node.harness import HTTP, NodeProcess, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import exec_output, sweeping_client
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+pytestmark = pytest.mark.release
+
 
 MACHINE = Path(__file__).parents[4] / "tools" / "setup" / "machine.py"
 SUCCESS = "[exit 0]\n"

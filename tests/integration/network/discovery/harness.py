@@ -23,6 +23,7 @@ from iarnet.network.discovery import run_discovery
 from tests.conftest import skip_missing
 from tests.support.node.hosts import create_internet
 from tests.support.processes import bind_to_parent
+from tests.support.tiers import require
 from tests.support.traffic.certificate_signer import Signer
 
 MACHINE = Path(__file__).parents[4] / "tools" / "setup" / "machine.py"
@@ -108,6 +109,7 @@ def list_events(logs: Logs, level: str, containing: str = "") -> list[Any]:
 @functools.cache
 def find_program(name: str) -> Path:
     """Install a program if necessary. Call it before entering a namespace, which has no access to the registry."""
+    require("third-party")
     done = subprocess.run([sys.executable, MACHINE, name], capture_output=True, text=True, check=False)
     if done.returncode:
         skip_missing(f"{name} ({done.stderr.strip()[-300:]})")

@@ -3,8 +3,6 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from iarnet.config.discovery import ConsulDiscoverySettings
 from iarnet.models.network import NodeInfo
 from iarnet.network.addresses import MAX_ADDRESSES
@@ -57,7 +55,6 @@ async def test_nodes_register_follow_changes_and_deregister(consul: Path, tmp_pa
     assert list_events(logs, "warning") == []
 
 
-@pytest.mark.slow
 @isolated
 async def test_killed_node_fails_its_check_and_returns_after_a_restart(consul: Path, tmp_path: Path) -> None:
     info = NodeInfo(id="b", name="b", address=B)

@@ -2,8 +2,6 @@
 
 from pathlib import Path
 
-import pytest
-
 from iarnet.network.addresses import MAX_ADDRESSES
 from tests.integration.network.discovery.harness import (
     HTTP,
@@ -69,7 +67,6 @@ async def test_large_answer_is_capped_and_missing_name_is_logged_once(
     assert "does not exist" in warning["problem"]
 
 
-@pytest.mark.slow
 @isolated
 async def test_lookups_resume_after_an_outage(coredns: Path, tmp_path: Path, logs: Logs) -> None:
     with create_coredns(coredns, tmp_path, "all A 10.0.0.1").run() as server:

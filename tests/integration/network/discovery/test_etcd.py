@@ -78,7 +78,6 @@ async def test_nodes_register_follow_changes_and_deregister(etcd: Path, tmp_path
     assert list_events(logs, "warning") == []
 
 
-@pytest.mark.slow
 @isolated
 async def test_lease_expires_unless_it_is_kept_alive(etcd: Path, tmp_path: Path) -> None:
     with create_etcd(etcd, tmp_path).run():
@@ -138,7 +137,6 @@ async def test_invalid_values_are_dropped_and_the_rest_is_capped(etcd: Path, tmp
     assert list_events(logs, "warning") == []
 
 
-@pytest.mark.slow
 @isolated
 async def test_next_endpoint_is_used_when_a_member_fails(etcd: Path, tmp_path: Path) -> None:
     settings = {"endpoints": [f"127.0.0.{n}:2379" for n in (1, 2, 3)]}
@@ -154,7 +152,6 @@ async def test_next_endpoint_is_used_when_a_member_fails(etcd: Path, tmp_path: P
                 await b.wait_for(A, B)
 
 
-@pytest.mark.slow
 @isolated
 async def test_user_logs_in_over_tls_and_again_after_a_restart(etcd: Path, tmp_path: Path, logs: Logs) -> None:
     tls, url = write_tls_files(tmp_path), "https://localhost:2379"

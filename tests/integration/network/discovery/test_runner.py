@@ -103,7 +103,6 @@ async def test_misbehaving_server_is_logged_and_affects_no_other_source(
     assert a.seen == {"c.test:3"}
 
 
-@pytest.mark.slow
 @isolated
 async def test_silent_server_times_out(logs: Logs) -> None:
     connections: list[asyncio.StreamWriter] = []

@@ -10,6 +10,7 @@ from iarnet.models.component import Component
 from iarnet.models.resource_type import ResourceType
 from tests.conftest import skip_missing
 from tests.support.providers.docker_engine import engine_url
+from tests.support.tiers import require
 
 CLIENT_IMAGE = "iarnet-tests/resource-client"
 
@@ -29,6 +30,7 @@ def analyze_server(resource_type: ResourceType) -> Component:
 
 def require_server_image(resource_type: ResourceType) -> None:
     """Skip the test unless the engine has the type's default image or can pull it."""
+    require("third-party")
     image, docker = analyze_server(resource_type).image or "", ["docker", "--host", engine_url(), "image"]
     for verb in ("inspect", "pull"):
         if subprocess.run([*docker, verb, image], capture_output=True, timeout=200, check=False).returncode == 0:

@@ -92,7 +92,6 @@ def test_parser_bombs_finish_in_time(name: str) -> None:
         assert all_detectors_finish({**BASE, name: text})
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(90)
 @pytest.mark.parametrize("name", FILLED_FILES)
 def test_large_repetitive_file_finishes_in_time(name: str) -> None:

@@ -249,7 +249,6 @@ async def test_verifies_the_node_and_an_export(cli: Cli, tmp_path: Path) -> None
     assert (code, "truncated" in output) == (1, True)
 
 
-@pytest.mark.slow
 async def test_single_sign_on(cli: Cli, app: FastAPI, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with run_oidc_provider(tmp_path) as provider:
         oidc = {"issuer": provider.issuer, "client_id": CLIENT_ID, "client_secret": CLIENT_SECRET}

@@ -82,7 +82,6 @@ async def test_password_guessing_is_limited_alike_for_known_and_unknown_users(li
     assert (await limited.log_in("192.0.2.1", "ada", PASSWORD)).status_code == 200
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("ada")
 async def test_guessing_from_many_addresses_does_not_lock_the_user_out(limited: Limited) -> None:
     limited.configure(failed_sign_ins="1/minute", failed_sign_ins_per_account="2/minute")

@@ -21,7 +21,6 @@ from tests.support.oidc_provider import (
 from tests.support.users import add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
 
-pytestmark = pytest.mark.slow
 Authorize = Callable[..., Awaitable[dict[str, str]]]
 
 

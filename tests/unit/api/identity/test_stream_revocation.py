@@ -66,7 +66,6 @@ async def test_event_stream_ends(api_url: str, context: ApiContext, token: str, 
         assert await read_last_code(data) == "Unauthorized"
 
 
-@pytest.mark.slow
 async def test_stream_ends_after_a_removal_by_another_process(api_url: str, shop: ApiContext, token: str) -> None:
     async with follow_events(api_url, token) as data:
         await shop.store.users.delete("ada")

@@ -16,14 +16,14 @@ GROUP = 10
 
 
 @pytest.mark.parametrize(
-    "first", [pytest.param(first, marks=[pytest.mark.slow] if first else []) for first in range(0, HISTORIES, GROUP)]
+    "first",
+    [pytest.param(first, marks=[pytest.mark.release] if first else []) for first in range(0, HISTORIES, GROUP)],
 )
 def test_honest_nodes_converge_and_accept_no_forgery(first: int) -> None:
     for seed in range(first, first + GROUP):
         run_history(seed)
 
 
-@pytest.mark.slow
 def test_history_is_the_same_in_every_process() -> None:
     script = (
         "from tools.chaos.gossip.history import History; history = History(3); history.run();"
@@ -37,7 +37,6 @@ def test_history_is_the_same_in_every_process() -> None:
     assert len(outputs) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("owner", "method", "mutant", "violation"),
     [

@@ -95,7 +95,6 @@ def test_local_search_overcommits_nothing(seed: int) -> None:
         assert sum(here, Resources()).minus(state.capacity.total) == Resources()
 
 
-@pytest.mark.slow
 def test_cost_is_near_the_optimum() -> None:
     gaps = [compare_case(seed).gap for seed in range(10)]
     assert min(gaps) >= -1e-6

@@ -22,7 +22,7 @@ from tests.support.node.repository import repository
 from tests.support.node.three_hosts import is_controller, start_three_hosts
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 DOMAIN, REPORT_PORT = "shop.test", 8099
 DECLARATION = """

@@ -14,7 +14,7 @@ from tests.support.inference.smol import OLLAMA_IMAGE, QUESTION, SMOL, download_
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.harness import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 
 WITHIN_S = 300
 REQUEST: dict[str, Any] = {**QUESTION, "max_tokens": 8}

@@ -11,7 +11,7 @@ from tests.support.node.cluster import create_cluster, wait_for_convergence
 from tests.support.node.harness import until
 from tests.support.node.three_hosts import is_controller
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 
 def test_database_host_dies(tmp_path: Path, docker_url: str, record_property: Callable[[str, object], None]) -> None:

@@ -15,7 +15,7 @@ from tests.support.node.repository import Repository
 from tests.support.node.testbed import Browser, Place, create_testbed
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 APP, DATABASE, DOMAIN = "guestbook", "entries", "guestbook.test"
 

@@ -18,7 +18,7 @@ from tests.support.shop import keep_ordering
 from tools.cluster.supervisor import LOCK_FILE
 from workers.process.quickstart import CHECKOUT_DIR
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 SHOP = "--filter=label=iarnet.app=shop"
 PLACEMENT = [["redis", "web"], ["api", "postgres"], ["api", "worker"]]

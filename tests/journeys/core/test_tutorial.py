@@ -15,7 +15,7 @@ from tests.support.providers.docker_engine import exclusive_app_name, sweeping_c
 from tests.support.shop import RECOVERY_S, keep_ordering
 from workers.process.quickstart import CHECKOUT_DIR, Quickstart
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 SEPARATOR = "=== next step ==="

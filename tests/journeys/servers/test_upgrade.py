@@ -17,7 +17,7 @@ from tests.support.node.load import generate_load
 from tests.support.node.next_builds import BROKEN_API, NEXT_VERSION, build_next_wheel, read_installation
 from tests.support.node.servers import Lab, Server, create_lab
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 DOCKERFILE = """FROM busybox:stable
 COPY visit /www/cgi-bin/

@@ -13,7 +13,7 @@ from tests.support.node.harness import until
 from tests.support.providers.devices import configure_gpus
 from tests.support.providers.docker_engine import IMAGE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 MODEL_MIB = 1024
 WITHIN_S = 300

@@ -15,8 +15,6 @@ from tests.support.node.repository import example
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.shop import assert_processed, keep_ordering
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
-
 APP = "cluster-shop"
 COMPONENTS = ("web", "api", "worker", "postgres", "redis")
 OLD_TITLE, NEW_TITLE = "<title>Shop</title>", "<title>Changed</title>"

@@ -11,7 +11,7 @@ from tests.support.console.browser import launch_chromium
 from tests.support.node.harness import until
 from tests.support.node.servers import ACME_OPTIONS, DOMAIN, SUDO_PASSWORD, Lab, create_lab
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 DOCKERFILE = """FROM busybox:stable
 COPY visit /www/cgi-bin/

@@ -14,7 +14,7 @@ from tests.support.node.harness import HTTP, InstalledNode, run_node
 from tests.support.node.repository import Repository, repository
 from tools.setup.paths import cache_directory
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 DJANGO, PASSWORD = "django>=5.2,<5.3", "correct-horse-battery"
 ADDITIONS = {

@@ -1,0 +1,127 @@
+"""The pytest plugin that assigns each test to a tier, by what it needs. See CONTRIBUTING.md.
+
+A test gets its needs from its fixtures, its directory, and the marker `needs`. A need cannot be forgotten: the helper
+that provides it calls `require`, which fails a test whose tier does not install it.
+"""
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tools.setup.tiers import PROCESSES, STAGES
+
+TIER_BY_NEED = {
+    "docker": "system",  # an engine with the core base images
+    "postgresql": "system",
+    "browser": "system",
+    "root": "system",  # network namespaces, control groups, mounts and other users
+    "debian-package": "system",  # such as restic, bubblewrap or sshd
+    "kubernetes": "slow",
+    "third-party": "slow",  # further images, and programs such as Consul, Pebble or QEMU
+}
+NEED_BY_FIXTURE = {
+    "docker_url": "docker",
+    "postgres": "postgresql",
+    "browser": "browser",
+    "kubernetes_cluster": "kubernetes",
+}
+WHOLE_NODE_SUITES = ("e2e", "console")
+"""Their tests start a whole node, which takes seconds. Only those marked `main_path` run in CI."""
+
+SMOKE_SUITE = "smoke"
+"""The one deployment of `make test`. It is skipped where Docker is not available."""
+
+_TIERS_BY_COST = ("test", "system", "slow")
+_CURRENT_TIER = "IARNET_TEST_CURRENT_TIER"
+
+
+def require(need: str) -> None:
+    """Fail the running test if its tier does not provide `need`. Outside a test, do nothing."""
+    tier = os.environ.get(_CURRENT_TIER)
+    if tier in _TIERS_BY_COST and _TIERS_BY_COST.index(tier) < _TIERS_BY_COST.index(TIER_BY_NEED[need]):
+        pytest.fail(f'The tier "{tier}" does not provide {need}. Add `@pytest.mark.needs("{need}")` to this test.')
+
+
+def get_tier(test: pytest.Item) -> str:
+    """Return the cheapest tier that provides all that a test needs."""
+    suite = _get_suite(test)
+    if suite == "journeys":
+        return "journeys"
+    if suite == SMOKE_SUITE:
+        return "test"
+    if test.get_closest_marker("release"):
+        return "release"
+
+    tiers = ["test", *(TIER_BY_NEED[need] for need in _list_needs(test))]
+    if suite in WHOLE_NODE_SUITES:
+        tiers.append("system" if test.get_closest_marker("main_path") else "slow")
+    return max(tiers, key=_TIERS_BY_COST.index)
+
+
+def get_stage(test: pytest.Item) -> str:
+    """Return the stage of its tier in which a test runs."""
+    tier = get_tier(test)
+    if tier == "test":
+        return "unit" if _get_suite(test) == "unit" else "parallel"
+    if tier == "journeys" or test.get_closest_marker("alone"):
+        return "alone"
+    return "parallel"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=list(STAGES), help="run only the tests of this tier")
+    parser.addoption("--stage", choices=list(PROCESSES), help="run only the tests of this stage")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Leave out the suites that have no test of the selected tier and stage, because collecting them takes long."""
+    if collection_path.parent != config.rootpath / "tests" or config.getoption("tier") != "test":
+        return None
+    suite = collection_path.name
+    if suite in (*WHOLE_NODE_SUITES, "journeys"):
+        return True
+    stage = config.getoption("stage")
+    if stage and (stage == "unit") != (suite == "unit"):
+        return True
+    return None
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Keep the tests of the selected tier and stage."""
+    selected = []
+    deselected = []
+    for test in items:
+        is_in_tier = config.getoption("tier") in (None, get_tier(test))
+        is_in_stage = config.getoption("stage") in (None, get_stage(test))
+        if is_in_tier and is_in_stage:
+            selected.append(test)
+        else:
+            deselected.append(test)
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = selected
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    """Tell `require` the tier of the running test, also in the processes that the test starts."""
+    os.environ[_CURRENT_TIER] = "system" if _get_suite(item) == SMOKE_SUITE else get_tier(item)
+    try:
+        return (yield)
+    finally:
+        os.environ.pop(_CURRENT_TIER, None)
+
+
+def _get_suite(test: pytest.Item) -> str:
+    """Return the directory directly below `tests/`."""
+    return test.nodeid.removeprefix("tests/").partition("/")[0]
+
+
+def _list_needs(test: pytest.Item) -> list[str]:
+    needs = [need for marker in test.iter_markers("needs") for need in marker.args]
+    for need in needs:
+        if need not in TIER_BY_NEED:
+            raise pytest.UsageError(f"{test.nodeid}: unknown need {need!r}. Use one of {', '.join(TIER_BY_NEED)}.")
+    fixtures = getattr(test, "fixturenames", ())
+    return needs + [need for fixture, need in NEED_BY_FIXTURE.items() if fixture in fixtures]
