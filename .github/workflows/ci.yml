@@ -17,15 +17,26 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  list:
+    name: list the commands
+    runs-on: ubuntu-24.04
+    outputs:
+      commands: ${{ steps.list.outputs.commands }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # Every night and on request, each domain of the slow tier is added.
+      - id: list
+        run: echo "commands=$(python3 tools/setup/hosted_jobs.py "$GITHUB_EVENT_NAME")" >> "$GITHUB_OUTPUT"
+
   test:
-    name: ${{ matrix.shard && format('test-all {0}/10', matrix.shard) || 'test and journeys' }}
+    name: make ${{ matrix.command }}
+    needs: list
     strategy:
       fail-fast: false
       matrix:
-        # A push or a pull request has one job, without a shard.
-        shard: >-
-          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
-          && '[0]' || '[1, 2, 3, 4, 5, 6, 7, 8, 9, 10]') }}
+        command: ${{ fromJSON(needs.list.outputs.commands) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # tools/setup/ installs Debian 12's packages as root, and the tests start their own engines and kubelets.
@@ -58,7 +69,4 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
-      - if: ${{ !matrix.shard }}
-        run: .ci/run
-      - if: ${{ matrix.shard }}
-        run: make test-all SHARD=${{ matrix.shard }}/10
+      - run: make ${{ matrix.command }}

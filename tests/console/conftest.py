@@ -3,6 +3,7 @@
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Literal
 
 import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, expect
@@ -51,9 +52,14 @@ def own_node(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:
         yield made
 
 
-@pytest.fixture(scope="module")
+def _choose_browser_scope(fixture_name: str, config: pytest.Config) -> Literal["package", "module"]:
+    """Share Chromium between files only in the system tier. Some slow tests start one with other options."""
+    return "package" if config.getoption("tier") == "system" else "module"
+
+
+@pytest.fixture(scope=_choose_browser_scope)
 def browser(built_console: None) -> Iterator[Browser]:
-    """Run Chromium for one file. With a wider scope, Playwright's event loop would break later asyncio tests."""
+    """Run Chromium. It must end with this directory, because Playwright's event loop breaks asyncio tests."""
     with launch_chromium() as launched:
         yield launched
 

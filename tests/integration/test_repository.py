@@ -1,9 +1,12 @@
 """The hosted workflow, the commit hooks and the marks of generated files work with their real tools."""
 
+import json
 import re
 import subprocess
 import sys
 from pathlib import Path
+
+import pytest
 
 from tests.conftest import skip_missing
 from tests.support.node.repository import repository
@@ -15,6 +18,7 @@ def run(*argv: str | Path, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]
     return subprocess.run(argv, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 
 
+@pytest.mark.release
 def test_hosted_workflow_passes_actionlint(tmp_path: Path) -> None:
     setup = run(sys.executable, "tools/setup/machine.py", "actionlint")
     if "micromamba is not installed" in setup.stdout:
@@ -25,9 +29,17 @@ def test_hosted_workflow_passes_actionlint(tmp_path: Path) -> None:
     done = run(actionlint, workflow)
 
     assert done.returncode == 0, done.stdout
-    assert "run: .ci/run\n" in workflow.read_text()
-    (tmp_path / "broken.yml").write_text(workflow.read_text().replace("matrix.shard", "matrix.part"))
+    (tmp_path / "broken.yml").write_text(workflow.read_text().replace("matrix.command", "matrix.part"))
     assert 'property "part" is not defined' in run(actionlint, tmp_path / "broken.yml").stdout
+
+
+def test_hosted_workflow_runs_every_group_and_at_night_every_domain() -> None:
+    on_push = json.loads(run(sys.executable, "tools/setup/hosted_jobs.py", "push").stdout)
+    at_night = json.loads(run(sys.executable, "tools/setup/hosted_jobs.py", "schedule").stdout)
+
+    groups = {file.parent.name for file in ROOT.glob("tests/journeys/*/test_*.py")}
+    assert set(on_push) == {"test", "test-system", *(f"journeys GROUP={group}" for group in groups)}
+    assert {*on_push, "test-slow ARGS=data", "test-slow ARGS=console"} < set(at_night)
 
 
 def test_commit_hooks_repair_a_file(tmp_path: Path) -> None:

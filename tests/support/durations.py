@@ -22,7 +22,7 @@ Durations = dict[str, dict[str, float]]
 BUDGETS_S = {"test": 1500, "system": 1500, "journeys": 900, "slow": 3 * 180 * 60, "release": 3 * 150 * 60}
 """Tier -> the most that its files may take together. Except in journeys, up to three files run at a time."""
 
-_SHORT_FILE_S = 10
+_SHORT_FILE_S = 60
 
 
 def read_durations(path: Path) -> Durations:

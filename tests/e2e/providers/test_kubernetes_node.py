@@ -23,7 +23,6 @@ def private_cluster(tmp_path: Path) -> Iterator[KubernetesCluster]:
         yield cluster
 
 
-@pytest.mark.main_path
 def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: Path) -> None:
     app = "in-cluster"
     with run_cluster_node(tmp_path / "node", kube) as node:
