@@ -110,13 +110,18 @@ def test_server_is_gone(tmp_path: Path) -> None:
         old.ok("deploy", "shop")
         old.ok("domains", "create", "-a", "shop", DOMAIN["Host"], "web", "--http-only")
         add_target(old, s3)
-        key = old.ok("backups", "targets", "key", "offsite").out.strip()
 
-        # The schedule makes a backup while customers write. Then the server is destroyed.
+        # The schedule makes a backup while customers write.
         with write_records(old) as acknowledged:
             until(lambda: len(acknowledged) >= 10, "the shop takes orders")
             due = datetime.now(UTC) + timedelta(seconds=75)
             old.ok("backups", "schedules", "set", "shop", "--at", f"{due:%H:%M}", "--target", "offsite")
+
+            # A schedule is due at a full minute. Meanwhile, the owner saves the key, and an empty server starts.
+            key = old.ok("backups", "targets", "key", "offsite").out.strip()
+            new = start_server(cluster, IARNET_NODE_NAME=old.name)
+
+            # After the backup, the old server is destroyed.
             (backup,) = until(lambda: [b for b in list_backups(old) if b["finished_at"]], "the backup ends", 400)
             assert (backup["cause"], backup["status"]) == ("schedule", "succeeded"), backup
             old.kill_host()
@@ -125,7 +130,7 @@ def test_server_is_gone(tmp_path: Path) -> None:
         promised = {n for n, time in acknowledged.items() if time < datetime.fromisoformat(backup["created_at"])}
         assert 10 <= len(promised) < len(acknowledged)
 
-        new = start_server(cluster, IARNET_NODE_NAME=old.name)
+        # The new server gets only the bucket and the key.
         new.api("PUT", "/api/v1/secrets/offsite/key", {"value": key}).raise_for_status()
         add_target(new, s3, "--key", "offsite/key")
         (found,) = new.ok("--json", "backups", "ls", "shop").json["backups"]

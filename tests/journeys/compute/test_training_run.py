@@ -15,7 +15,7 @@ from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = pytest.mark.timeout(1800)
 
-MODEL_MIB = 1024
+MODEL_MIB = 128  # more than the 100 MiB to which a task's outputs were once limited
 WITHIN_S = 300
 # Each step depends on the dataset and on all steps before it. Training ends on the third attempt.
 TRAIN = f"""
