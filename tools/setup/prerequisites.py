@@ -54,12 +54,26 @@ PREREQUISITES = MappingProxyType(
         "slow": _EVERYTHING,
         "release": _EVERYTHING,
         # The groups of journeys
-        "core": Prerequisites(packages.FOR_BACKUPS | packages.FOR_BROWSER),
+        "core": Prerequisites(packages.FOR_BACKUPS | packages.FOR_BROWSER | {"curl": "curl"}),
         "applications": Prerequisites(_FOR_HOSTS | packages.FOR_BROWSER, conda_packages=("seaweedfs",)),
-        "compute": Prerequisites(_FOR_HOSTS, image_folders=(*CORE_FOLDERS, "conda", "conda-ollama")),
-        "failover": Prerequisites(_FOR_HOSTS, image_folders=(*CORE_FOLDERS, "patroni")),
-        "providers": Prerequisites(_FOR_HOSTS | packages.FOR_KUBERNETES, kubernetes=True),
-        "servers": Prerequisites(_FOR_HOSTS | packages.FOR_LAPTOP, ("busybox",), go_programs=("pebble",)),
+        "compute": Prerequisites(
+            debian_packages=_FOR_HOSTS | {"mkfs.ext4": "e2fsprogs"},
+            image_folders=("debian", "busybox", "python", "conda", "conda-ollama"),
+        ),
+        "failover": Prerequisites(
+            debian_packages=_FOR_HOSTS,
+            image_folders=("debian", "busybox", "postgres", "patroni"),
+        ),
+        "providers": Prerequisites(
+            debian_packages=_FOR_HOSTS | packages.FOR_KUBERNETES,
+            image_folders=("debian", "busybox", "postgres", "python"),
+            kubernetes=True,
+        ),
+        "servers": Prerequisites(
+            debian_packages=packages.FOR_CLUSTER | packages.FOR_LAPTOP,
+            image_folders=("debian", "busybox"),
+            go_programs=("pebble",),
+        ),
     }
 )
 
