@@ -4,8 +4,9 @@ import asyncio
 import shutil
 import tarfile
 from base64 import b64decode
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from itertools import product
 from pathlib import Path
@@ -38,7 +39,7 @@ from iarnet.federation.adoption.app_state import read_app_state
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.federation.adoption.records import open_record, sign_record, verify_record
-from iarnet.federation.adoption.standby import StandbyService
+from iarnet.federation.adoption.standby import GRACE_S, StandbyService
 from iarnet.inference.workload_keys import verify_workload_key
 from iarnet.models.app import Promotion
 from iarnet.models.app_configuration import AppConfiguration
@@ -58,6 +59,7 @@ from iarnet.models.control import (
 )
 from iarnet.models.credential import CredentialScope
 from iarnet.models.domains import BaseDomain, Certificate, Domain
+from iarnet.models.gossip import LOCAL, PRESETS
 from iarnet.models.image import BuildRequest
 from iarnet.models.inference import ModelReplica
 from iarnet.models.managed_resource import ManagedResource
@@ -93,6 +95,8 @@ from workers.adapters.sharing import NodeSharing
 
 MODEL = "org/Tiny"
 SECRET = RecordedSecret(value="correct horse", version="ab" * 12)
+# A member is declared dead only after a probe has failed, so a short suspicion is safe on a busy machine too.
+QUICK_GOSSIP = replace(LOCAL, suspicion_s=0.02, max_backoff_s=0)
 
 
 class Node:
@@ -182,7 +186,8 @@ class Network:
 
 
 @pytest.fixture
-async def network(tmp_path: Path) -> AsyncIterator[Network]:
+async def network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Network]:
+    monkeypatch.setitem(PRESETS, "local", QUICK_GOSSIP)
     async with AsyncExitStack() as stack:
 
         async def add(member: RunningMember) -> Node:
@@ -929,3 +934,232 @@ async def test_former_controller_learns_of_its_adopter_before_it_starts_anything
     with pytest.raises(Conflict, match="has adopted shop"):
         await former.standby.confirm_control("shop", needs_majority=True)
     assert [each.role for each in former.table.list_entries()] == ["yielded"]
+
+
+@dataclass
+class StandbyClock:
+    """The clock by which standbys measure their grace periods, in seconds."""
+
+    now_s: float = 0.0
+
+    def advance(self, duration_s: float) -> None:
+        self.now_s += duration_s
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> StandbyClock:
+    clock = StandbyClock()
+    monkeypatch.setattr("iarnet.federation.adoption.standby.loop_time", lambda: clock.now_s)
+    return clock
+
+
+async def control_highly_available_shop(controller: Node, *others: Node) -> None:
+    """Make a node the controller of `shop`. All nodes are witnesses, and the other admin nodes are standbys."""
+    witness_ids = tuple(node.member.id for node in (controller, *others))
+    credentials = controller.member.credentials
+    claim = build_claim(credentials, witness_ids=witness_ids, voter_ids=witness_ids)
+    state = build_state()
+    record = sign_record(credentials, claim, state)
+
+    await controller.store.apps.create("shop", state.app.git)
+    await controller.table.save(ControlEntry(record=record, role="controller", is_origin=True))
+    for node in others:
+        await node.table.save(ControlEntry(record=record))
+
+
+async def run_standby_passes(*nodes: Node) -> None:
+    """Run each pass of the nodes' standby controllers once, one node after the other."""
+    for node in nodes:
+        passes = await node.standby.controller.reconcile()
+        assert isinstance(passes, Mapping)
+        for run_pass in passes.values():
+            await run_pass()
+
+
+async def run_past_grace_period(clock: StandbyClock, *nodes: Node) -> None:
+    """Let the nodes notice which members are lost, and let them act one grace period later."""
+    await run_standby_passes(*nodes)
+    clock.advance(GRACE_S)
+    await run_standby_passes(*nodes)
+
+
+def get_controller_name(node: Node) -> str:
+    """Return the name of the member that controls `shop`, as far as a node knows."""
+    (entry,) = node.table.list_entries()
+    return entry.claim.controller_name
+
+
+async def test_majority_adopts_after_the_grace_period_and_the_former_controller_yields(
+    network: Network, clock: StandbyClock
+) -> None:
+    origin = await network.add("origin", admin=True)
+    standby = network.admin
+    witness = network.owner
+    await control_highly_available_shop(origin, standby, witness)
+    await network.members.partition(origin.member)
+
+    # The standby waits for the whole grace period.
+    await run_standby_passes(standby, witness)
+    clock.advance(GRACE_S - 1)
+    await run_standby_passes(standby, witness)
+    assert get_controller_name(standby) == "origin"
+
+    # Then it adopts, and may act with two of the three witnesses.
+    clock.advance(1)
+    await run_standby_passes(standby, witness)
+    assert [get_controller_name(node) for node in (origin, standby, witness)] == ["origin", "admin", "admin"]
+    await standby.standby.require_majority("shop")
+
+    # The former controller reaches all witnesses again. It asks them before it acts, and learns of the adoption.
+    await network.members.heal()
+    with pytest.raises(Conflict):
+        await origin.standby.require_majority("shop")
+    assert get_controller_name(origin) == "admin"
+    assert await origin.store.apps.list() == []
+
+
+async def test_standby_that_alone_has_lost_the_controller_does_not_adopt(
+    network: Network, clock: StandbyClock
+) -> None:
+    origin = await network.add("origin", admin=True)
+    standby = network.admin
+    witness = network.owner
+    await control_highly_available_shop(origin, standby, witness)
+
+    # The witness answers, but it still lists the controller as running.
+    earlier_peers = list(witness.list_peers())
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(witness, "list_peers", lambda: earlier_peers)
+        await network.members.partition(origin.member)
+        await run_past_grace_period(clock, standby)
+    assert get_controller_name(standby) == "origin"
+
+    # Now the witness agrees.
+    await run_standby_passes(standby)
+    assert get_controller_name(standby) == "admin"
+
+
+async def test_one_of_three_witnesses_is_no_majority(network: Network, clock: StandbyClock) -> None:
+    origin = await network.add("origin", admin=True)
+    standby = network.admin
+    await control_highly_available_shop(origin, standby, network.owner)
+
+    await network.members.partition(standby.member)
+    await run_past_grace_period(clock, standby)
+
+    assert get_controller_name(standby) == "origin"
+    await origin.standby.require_majority("shop")
+
+
+async def test_neither_half_of_four_witnesses_is_a_majority(network: Network, clock: StandbyClock) -> None:
+    origin = await network.add("origin", admin=True)
+    neighbor = await network.add("neighbor")
+    standby = network.admin
+    await control_highly_available_shop(origin, neighbor, standby, network.owner)
+
+    await network.members.partition(origin.member, neighbor.member)
+    await run_past_grace_period(clock, standby)
+
+    assert get_controller_name(standby) == "origin"
+    with pytest.raises(Conflict, match="no majority"):
+        await origin.standby.require_majority("shop")
+
+
+async def test_isolated_controller_refuses_to_act_until_the_partition_heals(network: Network) -> None:
+    origin = await network.add("origin", admin=True)
+    await control_highly_available_shop(origin, network.admin, network.owner)
+
+    await network.members.partition(origin.member)
+    with pytest.raises(Conflict, match="no majority"):
+        await origin.standby.require_majority("shop")
+    with pytest.raises(Conflict, match="no majority"):
+        await origin.standby.confirm_control("shop", needs_majority=True)
+    assert not await origin.standby.record_replacements("shop", [Replacement(component="web", epoch=2)])
+
+    await network.members.heal()
+    await origin.standby.require_majority("shop")
+
+
+async def test_earlier_majority_confirms_control_but_allows_no_later_change(network: Network) -> None:
+    origin = await network.add("origin", admin=True)
+    await control_highly_available_shop(origin, network.admin, network.owner)
+    await run_standby_passes(origin)
+
+    await network.members.partition(origin.member)
+
+    await origin.standby.confirm_control("shop", needs_majority=True)
+    with pytest.raises(Conflict, match="no majority"):
+        await origin.standby.require_majority("shop")
+
+
+async def test_application_without_witnesses_needs_no_majority_and_has_no_standby(
+    network: Network, clock: StandbyClock
+) -> None:
+    origin = await network.add("origin", admin=True)
+    await control_shop(origin, network.admin, network.owner)
+    (entry,) = origin.table.list_entries()
+    await network.admin.table.save(ControlEntry(record=entry.record))
+
+    await network.members.partition(origin.member)
+    await run_past_grace_period(clock, network.admin)
+
+    assert get_controller_name(network.admin) == "origin"
+    await origin.standby.require_majority("shop")
+
+
+async def test_grace_period_starts_again_after_the_controller_has_returned(
+    network: Network, clock: StandbyClock
+) -> None:
+    origin = await network.add("origin", admin=True)
+    standby = network.admin
+    await control_highly_available_shop(origin, standby, network.owner)
+
+    # The first partition heals in time.
+    await network.members.partition(origin.member)
+    await run_standby_passes(standby)
+    await network.members.heal()
+    await run_past_grace_period(clock, standby)
+    assert get_controller_name(standby) == "origin"
+
+    # The time since the first partition does not count for the second.
+    await network.members.partition(origin.member)
+    await run_standby_passes(standby)
+    assert get_controller_name(standby) == "origin"
+
+
+async def test_second_standby_waits_for_another_grace_period(network: Network, clock: StandbyClock) -> None:
+    origin = await network.add("origin", admin=True)
+    second = await network.add("second", admin=True)
+    await control_highly_available_shop(origin, network.admin, second)
+    await network.members.partition(origin.member)
+
+    # The first standby votes, but it never adopts.
+    await run_past_grace_period(clock, second)
+    assert get_controller_name(second) == "origin"
+
+    clock.advance(GRACE_S)
+    await run_standby_passes(second)
+    assert get_controller_name(second) == "second"
+    assert get_controller_name(network.admin) == "second"
+
+
+async def test_standby_adopts_only_from_a_controller_that_it_trusts(network: Network, clock: StandbyClock) -> None:
+    origin = await network.add("origin")
+    standby = network.admin
+    await control_highly_available_shop(origin, standby, network.owner)
+
+    # The controller learns in advance that its standby would refuse.
+    await run_standby_passes(origin)
+    (entry,) = origin.table.list_entries()
+    assert "does not trust origin" in entry.standbys[standby.member.id]
+
+    # The standby reports its refusal once, although it tries twice.
+    await network.members.partition(origin.member)
+    await run_past_grace_period(clock, standby)
+    await run_standby_passes(standby)
+    assert get_controller_name(standby) == "origin"
+    assert [event.kind for event in await standby.store.events.list("")] == ["adoption.failed"]
+
+    standby.trusted.add("origin")
+    await run_standby_passes(standby)
+    assert get_controller_name(standby) == "admin"
