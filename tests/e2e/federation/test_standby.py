@@ -1,4 +1,7 @@
-"""A standby replaces a lost controller, and a singleton never runs twice, whatever is killed or cut off."""
+"""A standby replaces a lost controller, and a singleton never runs twice, whatever is killed or cut off.
+
+The rules for majorities and grace periods are tested in `tests/integration/federation/test_control_records.py`.
+"""
 
 import os
 import random
@@ -47,6 +50,7 @@ def test_controller_that_is_cut_off_cannot_make_a_singleton_run_twice(nodes: Nod
     assert max(counts) == 1
 
 
+@pytest.mark.release
 @pytest.mark.timeout(600 + 120 * FAULTS)
 def test_random_kills_and_partitions_leave_one_controller_and_one_singleton(nodes: Nodes, tmp_path: Path) -> None:
     chance, command = random.Random(SEED), deploy_singleton(nodes[0], tmp_path, "n3")
