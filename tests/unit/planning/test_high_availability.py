@@ -9,8 +9,9 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer, PeerStatus
-from iarnet.planning.failover import Takeover
+from iarnet.planning.failover import Takeover, has_successor
 from iarnet.planning.high_availability import add_redundancy, list_component_failure_points, select_witnesses
+from tests.contract.store.builders import instance
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 DATA = {"volumes": [{"name": "data", "path": "/data"}]}
@@ -103,6 +104,14 @@ def test_adopter_starts_a_missing_singleton_only_if_no_member_is_silent() -> Non
     assert (waiting.component, waiting.to_error().where) == ("only", "old")
     assert Takeover().find_waiting(found, (), ()) == []
     assert Takeover(frozenset({"only"}), ("old",)).find_waiting(found, (), ()) == []
+
+
+def test_only_the_older_of_two_instances_of_a_replica_has_a_successor() -> None:
+    older = instance(provider_id="lost", epoch=1)
+    newer = instance(name="iarnet-shop-web-r2-0", provider_id="spare", epoch=2)
+
+    assert has_successor(older, [older, newer])
+    assert not has_successor(newer, [older, newer])
 
 
 def test_replicated_resource_is_no_single_point_of_failure() -> None:

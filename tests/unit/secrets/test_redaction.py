@@ -33,6 +33,12 @@ async def test_overlaps_with_added_values_are_merged() -> None:
     assert redact("set API_KEY=CANARY-stored-value.") == "set ***."
 
 
+async def test_added_value_within_a_longer_one_does_not_unmask_its_end() -> None:
+    url = "postgres://app:hunter22@db/TAILSECRET"
+    redact = await build_redactor(url).extend(["hunter22"])
+    assert redact(f"connecting to {url} failed") == "connecting to *** failed"
+
+
 @pytest.mark.parametrize("length", [63, 64, 65, 128, 129, 5000])
 def test_long_value_is_masked_once(length: int) -> None:
     value = "".join(map(str, range(2000)))[:length]

@@ -57,6 +57,14 @@ def test_keeps_other_causes_and_the_newest_in_each_repository() -> None:
     assert list_kept(backups, ONLY_LAST) == [0, 2, 3, 4]
 
 
+def test_imported_backups_neither_expire_nor_displace_own_ones() -> None:
+    backups = [
+        *build_series(2, 24, is_imported=True),
+        *build_series(2, 24, 2),
+    ]
+    assert list_kept(backups, ONLY_LAST) == [0, 1, 2]
+
+
 def test_due_times_follow_the_time_of_day() -> None:
     settings, due = ScheduleSettings(every_hours=6, at="13:30"), MIDNIGHT + timedelta(hours=7.5)
     assert settings.get_due_time(due) == due
