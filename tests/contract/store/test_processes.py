@@ -77,6 +77,22 @@ async def test_renewed_lease_cannot_be_acquired(store: SqlStore) -> None:
     assert (await processes.read()).lease == winners[0]
 
 
+@pytest.mark.parametrize("method", ["write", "write_serializable", "write_durable"])
+async def test_former_leader_can_make_no_kind_of_write(url: str, store: SqlStore, method: str) -> None:
+    def delete_projects(connection: Connection) -> None:
+        connection.execute(text("DELETE FROM projects WHERE name = 'red'"))
+
+    await store.projects.create("red")
+    former = await store.processes.acquire("a", await store.processes.read())
+    assert former
+    assert await store.processes.acquire("b", await store.processes.read())
+
+    async with aclosing(FencedDatabase(open_database(url, "a"), former.epoch)) as fenced:
+        with pytest.raises(StoreUnavailable, match="no longer leads"):
+            await getattr(fenced, method)(delete_projects)
+    assert await store.projects.get("red")
+
+
 async def test_first_process_names_the_node(store: SqlStore) -> None:
     initialize = store.processes.initialize_node
     await initialize(NodeRecord(name="first"))
