@@ -268,6 +268,15 @@ async def test_remote_access_switch_spares_relaying_and_exempt_methods(pair: Pai
     assert await pair.call("exempt") == b"caller p"
 
 
+async def test_remote_access_switch_refuses_a_call_that_arrives_as_a_stream(pair: Pair) -> None:
+    pair.target.allow_remote_access = False
+
+    # A payload that exceeds one message is sent as a stream.
+    with pytest.raises(Forbidden, match="Remote access is off"):
+        await pair.call("echo", bytes(MAX_MESSAGE_BYTES + 1))
+    assert not pair.service.payloads
+
+
 async def test_limits_apply_per_member(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     other = await pair.members.add("other")
     monkeypatch.setitem(peer_calls.MEMBER_LIMITS, "buffered bytes", 2 * MAX_MESSAGE_BYTES)

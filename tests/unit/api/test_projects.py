@@ -150,6 +150,21 @@ async def test_notices_name_only_readable_subjects(api_context: ApiContext, name
 
 
 @pytest.mark.usefixtures("names")
+@pytest.mark.parametrize("followed", [None, frozenset({OWN, FOREIGN})], ids=["all", "both"])
+async def test_following_a_foreign_project_reveals_none_of_its_names(
+    api_context: ApiContext, followed: frozenset[str] | None
+) -> None:
+    await add_user(api_context, "ada", "viewer", OWN)
+    ada = await api_context.store.role_bindings.load_principal("ada")
+    own = ChangeNotice("app", OWN_APP)
+    foreign = ChangeNotice("app", FOREIGN_APP)
+
+    notices = NoticeFilter(api_context.store.projects, ada, followed)
+
+    assert await notices.apply(frozenset({own, foreign})) == {own}
+
+
+@pytest.mark.usefixtures("names")
 async def test_change_stream_skips_foreign_and_node_events(api_context: ApiContext, server: str) -> None:
     token = await add_user(api_context, "ada", "viewer", OWN)
     async with connect(f"{server}{CHANGES}?events=true&after=0", subprotocols=offer(token)) as socket:

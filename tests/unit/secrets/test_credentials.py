@@ -61,3 +61,21 @@ async def test_credential_reaches_no_provider_peer_or_other_purpose(name: str) -
         await read_secrets(InstanceSpec.model_construct(app="shop", env=(variable,)), secrets)
     with pytest.raises(Forbidden):
         await read_credential(secrets, name, "git", GROUP)
+
+
+async def test_credential_that_is_replaced_during_a_read_never_reaches_the_old_destination(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
+    await secrets.put("credentials/git", "old token", CredentialScope(purpose="git", urls=(GROUP,)))
+    assert (await read_credential(secrets, "credentials/git", "git", GROUP))[0] == "old token"
+
+    # The replacement happens after the scope was read, and before the value is.
+    async def replace_and_get(name: str) -> str:
+        monkeypatch.undo()
+        await secrets.put(name, "new token", CredentialScope(purpose="git", urls=("https://other.example",)))
+        return await secrets.get(name)
+
+    monkeypatch.setattr(secrets, "get", replace_and_get)
+    with pytest.raises(Forbidden):
+        await read_credential(secrets, "credentials/git", "git", GROUP)
