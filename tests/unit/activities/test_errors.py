@@ -12,7 +12,7 @@ from temporalio.exceptions import ApplicationError
 from temporalio.testing import ActivityEnvironment
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
-from activities.errors import ActivityFailureInterceptor
+from activities.errors import ActivityFailureInterceptor, redact_error, to_application_error
 from activities.options import DEPLOY_OPTIONS, LOCAL_ACTIVITY_OPTIONS, with_rollback_deadline
 from iarnet.errors import GatewayUnavailable, ProviderError, ProviderUnavailable, StoreUnavailable
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
@@ -120,3 +120,17 @@ async def test_retries_until_deadline_leaves_no_time_for_full_attempt(
             await env.run(intercepted.execute_activity, CALL)
         last.append(raised.value.non_retryable)
     assert last == [False, False, False, True]
+
+
+def test_secret_is_masked_in_each_text_of_an_error() -> None:
+    error = ProviderError(
+        "The password sesame was refused.",
+        where="postgres://app:sesame@db",
+        hint="Try `psql postgres://app:sesame@db`.",
+        log=("connecting with sesame",),
+    )
+
+    failure = to_application_error(redact_error(error, lambda text: text.replace("sesame", "***")))
+
+    assert "sesame" not in f"{failure.message} {failure.details}"
+    assert failure.details[0]["hint"] == "Try `psql postgres://app:***@db`."

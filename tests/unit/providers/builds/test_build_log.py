@@ -26,6 +26,12 @@ def test_strips_control_sequences_and_redacts() -> None:
     assert render({"stream": raw})[1] == ["red ***", "100%"]
 
 
+def test_redacts_a_secret_that_a_control_sequence_interrupts() -> None:
+    # `grep --color` highlights a part of a word in this way.
+    _, lines = render({"stream": "TOKEN=\x1b[1;31mses\x1b[0mame\n"})
+    assert lines == ["TOKEN=***"]
+
+
 def test_truncates_unterminated_line() -> None:
     output, lines = render({"stream": "x" * 10_000})
     assert [len(line) for line in lines] == [4000]
