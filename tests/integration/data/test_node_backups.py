@@ -35,6 +35,8 @@ from tests.support.stores import new_store
 from workers.adapters.identity import NodeIdentity
 from workers.process.data_directory import lock_data_directory
 
+pytestmark = pytest.mark.needs("debian-package")
+
 now = partial(datetime.now, UTC)
 
 

@@ -15,6 +15,8 @@ from iarnet.errors import BackupCorrupt, BackupTargetFull, IarnetError, NotFound
 from iarnet.models.backup import StoredStream
 from tests.support.data.backups import damage_largest_pack, mount_small_disk, require_restic
 
+pytestmark = pytest.mark.needs("debian-package")
+
 DATA = random.Random(1).randbytes(3 << 20)
 
 

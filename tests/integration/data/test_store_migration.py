@@ -31,6 +31,7 @@ def url() -> Iterator[str]:
         yield f"{server}/postgres"
 
 
+@pytest.mark.needs("postgresql")
 def test_unused_copy_is_replaced_and_a_used_one_is_not(url: str, tmp_path: Path) -> None:
     data, sqlite = tmp_path / "data", f"sqlite:///{tmp_path}/data/iarnet.db"
 

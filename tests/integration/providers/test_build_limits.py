@@ -40,6 +40,7 @@ def test_defaults_follow_the_size_of_the_host(tmp_path: Path, host_mib: int, lim
     assert resolve_build_limits(Settings(data_dir=tmp_path), info) == (limit_mib * MIB, 1750, 8192)
 
 
+@pytest.mark.needs("third-party")
 @needs_x86
 async def test_steps_are_limited_on_cgroup_v2_with_either_driver() -> None:
     async with qemu_harness() as harness:

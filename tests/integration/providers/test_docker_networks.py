@@ -37,7 +37,7 @@ from tests.support.providers.provider_harness import (
 )
 from tests.support.providers.remote_engine import relay
 
-pytestmark = pytest.mark.needs("docker")
+pytestmark = pytest.mark.needs("docker", "root")
 
 POOL = "10.210.0.0/16"
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)

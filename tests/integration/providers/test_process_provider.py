@@ -30,6 +30,8 @@ from tests.conftest import skip_missing
 from tests.support.providers.process_harness import ProcessHarness, create_public_directory, process_harness
 from tests.support.providers.provider_harness import PlainSecrets, eventually, instance_spec
 
+pytestmark = pytest.mark.needs("debian-package", "root")
+
 _MODES: dict[str, dict[str, Any]] = {
     "sandbox": {},
     "sandbox-rlimits": {"cgroups": None},

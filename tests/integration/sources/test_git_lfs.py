@@ -235,6 +235,7 @@ async def test_pruning_deletes_unreferenced_content(tmp_path: Path, repo: Repo) 
     assert list(tmp_path.glob("sources/shop.git/lfs/*")) == []
 
 
+@pytest.mark.needs("debian-package")
 async def test_ssh_server_grants_access(tmp_path: Path, repo: Repo, tls_server: Server) -> None:
     server = tls_server
     grant = json.dumps({"href": f"{server.origin}/info/lfs", "header": {"Authorization": "RemoteAuth granted"}})

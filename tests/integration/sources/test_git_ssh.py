@@ -15,6 +15,8 @@ from iarnet.sources.git import GitSourceStore
 from tests.integration.sources.test_git import git_scope
 from tests.support.providers.sshd import Sshd, make_key
 
+pytestmark = pytest.mark.needs("debian-package")
+
 
 @pytest.fixture
 def repository(tmp_path: Path) -> Path:

@@ -26,6 +26,8 @@ from tests.support.ports import find_free_port
 from tests.support.traffic.pebble_server import BLOCKED, ChallengeServer, PebbleServer, run_pebble
 from workers.node import utc_now
 
+pytestmark = pytest.mark.needs("third-party")
+
 HOST = "shop.example.org"
 
 

@@ -22,7 +22,7 @@ from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from tests.conftest import skip_missing
 from tests.support.providers.docker_engine import engine_url
 
-pytestmark = pytest.mark.needs("docker")
+pytestmark = pytest.mark.needs("docker", "root")
 
 _COMMENT = "iarnet-test-of-"
 

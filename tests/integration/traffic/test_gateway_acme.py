@@ -18,6 +18,8 @@ from tests.support.traffic.gateway_harness import GatewayHarness, run_gateway_ha
 from tests.support.traffic.pebble_server import PebbleServer, run_pebble
 from workers.node import utc_now
 
+pytestmark = pytest.mark.needs("third-party")
+
 HOST = "shop.example.org"
 
 

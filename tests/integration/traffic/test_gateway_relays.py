@@ -18,6 +18,8 @@ from tests.integration.traffic.test_gateway_tunnels import HTTP, http_server, po
 from tests.support.traffic.gateway_harness import eventually
 from tests.support.traffic.tunnel_sites import WITHIN_S, Site, Sites, deploy, open_sites, run_on
 
+pytestmark = pytest.mark.needs("root")
+
 PEER_PORT = 50051
 
 

@@ -67,6 +67,7 @@ async def database(tmp_path: Path) -> AsyncIterator[Database]:
         yield Database(app, sites, members)
 
 
+@pytest.mark.needs("root")
 async def test_the_address_follows_the_primary_without_any_node(database: Database) -> None:
     members = database.members
     assert [await database.greet(site) for site in "abc"] == ["b primary"] * 3
@@ -87,6 +88,7 @@ async def test_the_address_follows_the_primary_without_any_node(database: Databa
     await database.wait_for("b", READ, "a primary")
 
 
+@pytest.mark.needs("root")
 async def test_connections_to_a_silent_primary_are_closed(database: Database) -> None:
     idle = await database.open("a")
 
@@ -97,6 +99,7 @@ async def test_connections_to_a_silent_primary_are_closed(database: Database) ->
     assert await database.greet("a") == "c primary"
 
 
+@pytest.mark.needs("root")
 async def test_updates_and_restarts_never_lead_to_a_replica(database: Database) -> None:
     a, app = database.sites["a"], database.app
     established = await database.open("a")
@@ -117,6 +120,7 @@ async def test_updates_and_restarts_never_lead_to_a_replica(database: Database) 
     assert {*await asyncio.gather(*(database.greet("a") for _ in range(30)))} == {"c primary"}
 
 
+@pytest.mark.needs("root")
 async def test_a_connection_without_a_primary_is_closed_in_the_end(database: Database) -> None:
     idle = await database.open("a")
     database.members["b"].role = "replica"

@@ -35,6 +35,8 @@ from tests.support.traffic.tunnel_sites import (
     run_on,
 )
 
+pytestmark = pytest.mark.needs("root")
+
 HTTP = ServedPort(component="api", port=8000)
 TCP = ServedPort(component="db", port=5000, protocol="tcp")
 UDP = ServedPort(component="dns", port=5300, protocol="udp")

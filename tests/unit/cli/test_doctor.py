@@ -106,6 +106,7 @@ def test_node_with_cluster_needs_docker_only_if_configured(run_doctor):
     assert found["docker"].state == "fail"
 
 
+@pytest.mark.needs("debian-package")
 def test_reports_the_isolation_of_processes(run_doctor):
     assert run_doctor()["process tasks"].message == str(require_sandbox())
     unsandboxed = run_doctor(tasks__process__bubblewrap="missing")["process tasks"]

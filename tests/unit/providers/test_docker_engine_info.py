@@ -183,6 +183,7 @@ def _capability_flags(*capabilities: str) -> tuple[str, str]:
 _NOBODY = ("--reuid=65534", "--regid=65534", "--clear-groups")
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize(
     ("setpriv_args", "privileged"),
     [

@@ -26,6 +26,7 @@ def _as_nobody() -> Iterator[None]:
         os.seteuid(0)
 
 
+@pytest.mark.needs("root")
 def test_measures_parent_of_unreadable_data_directory(tmp_path: Path) -> None:
     hidden = tmp_path / "hidden"
     (hidden / "engine").mkdir(parents=True)

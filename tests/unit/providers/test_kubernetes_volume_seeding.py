@@ -13,7 +13,7 @@ from tests.conftest import skip_missing
 Deliver = Callable[[dict[str, str]], str]
 
 
-@pytest.fixture(params=["system", "busybox"])
+@pytest.fixture(params=["system", pytest.param("busybox", marks=pytest.mark.needs("debian-package"))])
 def deliver(request: pytest.FixtureRequest, tmp_path: Path) -> Deliver:
     """Return a function that delivers an image with some files to the volume, and returns the script's report."""
     image, report, environment = tmp_path / "image", tmp_path / "report", {"PATH": "/usr/bin:/bin"}

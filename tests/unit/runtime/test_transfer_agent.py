@@ -166,6 +166,7 @@ def test_file_that_changes_is_reported_and_not_copied(data: Path, volume: Path) 
     assert (os.listdir(volume / "data/blobs"), (volume / "data/nothing").exists()) == ([], True)
 
 
+@pytest.mark.needs("root")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
 def test_files_get_the_owner_of_their_directory_or_are_open_to_all(data: Path, volume: Path) -> None:
     os.chown(volume, 1234, 99)

@@ -12,12 +12,16 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from iarnet.models.devices import Device
 from iarnet.models.network import AdvertisedProvider, NodeLoad
 from iarnet.models.resources import GIB, Resources
 from iarnet.network.discovery import broadcast
 from tests.integration.network.discovery.harness import WITHIN_S, Logs, eventually, isolated, list_events, run_node
 from tests.support.node.hosts import Host, Internet
+
+pytestmark = pytest.mark.needs("root")
 
 PORT = 50051
 NODE = ("10.130.0.1", PORT)

@@ -3,6 +3,8 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from iarnet.config.discovery import ConsulDiscoverySettings
 from iarnet.models.network import NodeInfo
 from iarnet.network.addresses import MAX_ADDRESSES
@@ -17,6 +19,8 @@ from tests.integration.network.discovery.harness import (
     run_node,
     write_tls_files,
 )
+
+pytestmark = pytest.mark.needs("root", "third-party")
 
 API = "http://127.0.0.1:8500/v1"
 A, B = "10.0.0.1:50051", "[fd00::2]:50052"

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from iarnet.network.addresses import MAX_ADDRESSES
 from tests.integration.network.discovery.harness import (
     HTTP,
@@ -12,6 +14,8 @@ from tests.integration.network.discovery.harness import (
     list_events,
     run_node,
 )
+
+pytestmark = pytest.mark.needs("root", "third-party")
 
 SERVERS = ["127.0.0.1:53"]
 

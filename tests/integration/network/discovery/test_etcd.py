@@ -25,6 +25,8 @@ from tests.integration.network.discovery.harness import (
     write_tls_files,
 )
 
+pytestmark = pytest.mark.needs("root", "third-party")
+
 A, B = "10.0.0.1:50051", "[fd00::2]:50052"
 
 

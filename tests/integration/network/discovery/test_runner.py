@@ -30,6 +30,7 @@ async def test_static_addresses_are_reported_at_once_and_repeated() -> None:
         await eventually(lambda: len(a.reports) >= 3)
 
 
+@pytest.mark.needs("root")
 @isolated
 async def test_disabled_discovery_uses_no_source_and_says_so(logs: Logs) -> None:
     sources = {"servers": ["c.test:3"], "method": "consul"}
@@ -62,6 +63,7 @@ async def test_failing_consumer_does_not_end_discovery(logs: Logs, monkeypatch: 
         await a.wait_for("c.test:3")
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize(
     ("response", "repeated", "problem"),
     [
@@ -103,6 +105,7 @@ async def test_misbehaving_server_is_logged_and_affects_no_other_source(
     assert a.seen == {"c.test:3"}
 
 
+@pytest.mark.needs("root")
 @isolated
 async def test_silent_server_times_out(logs: Logs) -> None:
     connections: list[asyncio.StreamWriter] = []
