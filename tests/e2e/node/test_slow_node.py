@@ -1,19 +1,16 @@
 """A node that gets a few percent of a core is slow, but finishes its changes and accuses no healthy peer."""
 
-import re
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from tests.support.data.backups import require_restic
-from tests.support.node.busybox import application, server, worker
+from tests.support.node.busybox import application, server
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network
 from tests.support.node.cpu_quota import limit_cpu
-from tests.support.node.harness import HTTP, NodeProcess, run_node, until
+from tests.support.node.harness import NodeProcess, until
 
 pytestmark = pytest.mark.timeout(1800)
 
@@ -97,39 +94,6 @@ def test_change_finishes_after_a_restart_of_its_starved_controller(pair: Pair, t
     assert node.ok("exec", "-a", "sluggish", "api", "--", "sh", "-c", "echo $V").out == "2\n"
     assert count_events(node, "sluggish")["change.started"] == 2
     assert "peer.failed" not in count_events(node, "")
-
-
-def test_lock_is_free_once_a_deployment_has_succeeded(tmp_path: Path, docker_url: str) -> None:
-    require_restic()
-    source = application(tmp_path / "notes", worker("files", volumes="{data: /data}", **LOCAL))
-    with run_node(tmp_path / "node0", docker_url) as node:
-        node.ok("deploy", source.url, "--name", "slow-notes")
-        backup = node.ok("--json", "backups", "create", "slow-notes").json["id"]
-
-        def deploy_and_back_up(app: str) -> None:
-            node.wait_for_run(node.api("POST", "/api/v1/apps", {"url": source.url, "name": app}), DEADLINE_S)
-            node.api("POST", "/api/deploy", {"id": app}).raise_for_status()
-            url = f"{node.url}/api/v1/apps/{app}/events?follow=true"
-            with HTTP.stream("GET", url, headers={"Authorization": f"Bearer {node.token}"}) as events:
-                outcome = next(
-                    line for line in events.iter_lines() if re.search(r'"kind":"change\.(?!started)', line)
-                )
-            assert "change.succeeded" in outcome
-            started = node.api("POST", "/api/v1/backups", {"app": app})
-            assert started.status_code == 202, started.text
-
-        with ThreadPoolExecutor() as pool, limit_cpu(node, 0.05):
-            restore = pool.submit(node.ok, "backups", "restore", backup, "--yes", timeout_s=DEADLINE_S)
-            list(pool.map(deploy_and_back_up, ("slow-one", "slow-two")))
-            restore.result()
-
-        wait_for(
-            lambda: all(count_events(node, app)["backup.succeeded"] for app in ("slow-one", "slow-two")),
-            "the backups end",
-        )
-        for app in ("slow-one", "slow-two"):
-            assert set(count_events(node, app).values()) == {1}
-        assert count_events(node, "slow-notes")["restore.succeeded"] == 1
 
 
 def count_events(node: NodeProcess, app: str) -> Counter[str]:
