@@ -19,7 +19,8 @@ from tests.support.node.harness import until
 from tests.support.node.hosts import Host
 from tests.support.node.three_hosts import is_controller, start_three_hosts
 
-pytestmark = pytest.mark.timeout(900)
+# No request may fail while a host is lost, which other tests on the same cores would disturb.
+pytestmark = [pytest.mark.timeout(900), pytest.mark.alone]
 
 Network = tuple[ClusterNode, ClusterNode, ClusterNode, Host]
 

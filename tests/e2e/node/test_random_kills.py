@@ -9,7 +9,8 @@ from tools.chaos.disk_faults import full_disk_environment
 from tools.chaos.runner import ChaosResult, run_chaos
 from tools.chaos.scenarios import ENVIRONMENTS
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.release]
+# Constant changes and restarts of the node fill both cores.
+pytestmark = [pytest.mark.timeout(600), pytest.mark.release, pytest.mark.alone]
 
 
 @pytest.mark.parametrize(("world", "kills", "apps"), [("memory", 40, 2), ("Docker", 10, 2), ("providers", 8, 1)])

@@ -13,6 +13,9 @@ from tests.support.node.mixed_network import Network, create_mixed_network, prox
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.release_phase import check_release_phase
 
+# No request may fail under load, which other tests on the same cores would disturb.
+pytestmark = pytest.mark.alone
+
 WITHIN_S = 120
 
 

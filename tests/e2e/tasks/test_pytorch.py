@@ -15,7 +15,8 @@ from tests.support.node.cluster import create_cluster, start_network
 from tests.support.node.harness import until
 from tests.support.node.tasks import IMAGE, MIB, read_output, submit, upload
 
-pytestmark = pytest.mark.release
+# Two ranks with two data loaders each fill both cores.
+pytestmark = [pytest.mark.release, pytest.mark.alone]
 
 
 _MACHINE = Path(__file__).parents[3] / "tools" / "setup" / "machine.py"

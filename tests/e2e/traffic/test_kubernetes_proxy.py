@@ -29,6 +29,9 @@ from tests.support.providers.ingress_controller import generate_ingress_class, r
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_links import find_node
 
+# No request may fail under load, which other tests on the same cores would disturb.
+pytestmark = pytest.mark.alone
+
 
 @dataclass(frozen=True)
 class Site:

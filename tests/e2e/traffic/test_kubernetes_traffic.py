@@ -15,6 +15,9 @@ from tests.support.node.repository import Repository, repository
 from tests.support.providers.docker_engine import IMAGE
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
+# No request may fail under load, which other tests on the same cores would disturb.
+pytestmark = pytest.mark.alone
+
 TRAFFIC_KINDS = "services,ingresses,networkpolicies,poddisruptionbudgets,secrets"
 
 

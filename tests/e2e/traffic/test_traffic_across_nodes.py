@@ -16,6 +16,9 @@ from tests.support.node.harness import until
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tools.cluster.engines import create_engine, ensure_template
 
+# No request may fail under load, which other tests on the same cores would disturb.
+pytestmark = pytest.mark.alone
+
 API = "sh -c 'mkdir -p /tmp/p && echo $VERSION > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p'"
 PROXY = (
     "sh -c 'mkdir -p /tmp/p/cgi-bin && cd /tmp/p/cgi-bin && "
