@@ -1,7 +1,8 @@
 """No sequence of changes loses data, in any kind of mount or under writes.
 
-The examples are the same in every run, and a failure prints its steps. `HYPOTHESIS_PROFILE=deep` runs more and random
-ones; repeat such a run with the `@reproduce_failure` decorator that it prints.
+Each state machine runs one fixed sequence with all of its actions. The release tier repeats them in generated orders,
+which are the same in every run, and a failure prints its steps. `HYPOTHESIS_PROFILE=deep` runs more and random ones;
+repeat such a run with the `@reproduce_failure` decorator that it prints.
 """
 
 import json
@@ -50,6 +51,24 @@ ACTIONS = (
     "rename store",
     "rename web",
 )
+CHANGE_SEQUENCE = (
+    # A deployment finds the data although no instance shows where it is.
+    "stop",
+    "edit",
+    # The data follows a rename, and also the rollback of one.
+    "rename store",
+    "restart",
+    "rename key",
+    "rollback",
+    # Scaling starts a stopped application.
+    "stop",
+    "scale",
+    "rename web",
+    "deploy",
+    "stop",
+    "start",
+)
+"""Every one of `ACTIONS`, in an order that combines those which affect each other."""
 OPERATIONS = ("canary", "backup", "abort", "variable", "restore", "promote", "prune", "rollback", "rotate", "stop")
 
 
@@ -418,6 +437,15 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
         yield Cluster(node, engines, image, tmp_path)
 
 
+@pytest.fixture
+def node(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:
+    """Run a node that prunes only on request, and then keeps two images."""
+    require_restic()
+    retention = {"IARNET_RETENTION__IMAGES": "2", "IARNET_RETENTION__AUTOMATIC": "false"}
+    with run_node(tmp_path / "node", docker_url, **retention) as node:
+        yield node
+
+
 def run_machine(create: Callable[[], ActionMachine]) -> None:
     bounds = settings(
         max_examples=2 if settings().derandomize else 20,
@@ -429,16 +457,46 @@ def run_machine(create: Callable[[], ActionMachine]) -> None:
     run_state_machine_as_test(create, settings=bounds)  # type: ignore[no-untyped-call]
 
 
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("provider", [LOCAL, SECOND])
+def test_markers_survive_each_change(cluster: Cluster, provider: str) -> None:
+    assert set(CHANGE_SEQUENCE) == set(ACTIONS)
+    machine = DataRetentionMachine(cluster, provider)
+    try:
+        machine.deploy_and_write_markers(list(ACTIONS))
+        machine.finds_every_marker_and_the_deployed_release()
+
+        for action in CHANGE_SEQUENCE:
+            print(f"# {action}")
+            machine.apply(action)
+            machine.finds_every_marker_and_the_deployed_release()
+    finally:
+        machine.teardown()
+
+
+@pytest.mark.timeout(900)
+def test_acknowledged_writes_survive_each_operation(node: NodeProcess, tmp_path: Path) -> None:
+    machine = OperationsMachine(node, tmp_path)
+    try:
+        machine.deploy_and_start_writing(list(OPERATIONS))
+        machine.serves_the_named_revision_with_every_record()
+
+        for operation in OPERATIONS:
+            print(f"# {operation}")
+            machine.apply(operation)
+            machine.serves_the_named_revision_with_every_record()
+    finally:
+        machine.teardown()
+
+
+@pytest.mark.release
 @pytest.mark.timeout(1200)  # about 25 changes
 @pytest.mark.parametrize("provider", [LOCAL, SECOND])
 def test_markers_survive_any_sequence_of_changes(cluster: Cluster, provider: str) -> None:
     run_machine(lambda: DataRetentionMachine(cluster, provider))
 
 
+@pytest.mark.release
 @pytest.mark.timeout(1800)  # about 40 changes
-def test_acknowledged_writes_survive_any_sequence_of_operations(tmp_path: Path, docker_url: str) -> None:
-    require_restic()
-    with run_node(
-        tmp_path / "node", docker_url, IARNET_RETENTION__IMAGES="2", IARNET_RETENTION__AUTOMATIC="false"
-    ) as node:
-        run_machine(lambda: OperationsMachine(node, tmp_path))
+def test_acknowledged_writes_survive_any_sequence_of_operations(node: NodeProcess, tmp_path: Path) -> None:
+    run_machine(lambda: OperationsMachine(node, tmp_path))
