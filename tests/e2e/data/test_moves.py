@@ -21,7 +21,7 @@ from tests.support.node.repository import repository
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 from tests.support.providers.kubernetes_links import link_hosts
 
-# Each move restarts the node 14 times, and a new cluster first receives three large images.
+# A move restarts the node up to 14 times, and a new cluster first receives three large images.
 pytestmark = pytest.mark.timeout(900)
 
 POSTGRES = "postgres:15"
@@ -34,6 +34,16 @@ KILLS = (
     *("move.switched", "instance.intended", "instance.ready", "move.cleaned"),
 )
 """In the order in which a move reaches them. The second `move.transferring` is in the final pass."""
+
+KUBERNETES_KILLS = (
+    "move.transferring",  # the helper's pod is replaced by one with the same name
+    "container.removed",  # makes the next kill fall into the final pass
+    "move.transferring",
+    "move.switched",  # the helper still mounts the claim that the server needs
+    "instance.ready",  # the server's pod exists already
+    "move.cleaned",
+)
+"""The kills after which the recovery depends on the type of the target."""
 
 # A row counts as acknowledged once the server has confirmed its commit.
 _WRITER = (
@@ -180,7 +190,16 @@ def test_database_moves_to_another_node_and_back(cluster: Cluster, tmp_path: Pat
     assert (peer.list_containers(stopped=True), peer.engine.docker("volume", "ls", "--quiet").split()) == ([], [])
 
 
-def test_database_moves_from_docker_to_kubernetes(cluster: Cluster, kube: KubernetesCluster, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "kills",
+    [
+        pytest.param(KUBERNETES_KILLS, id="cluster-steps"),
+        pytest.param(KILLS, id="every-step", marks=pytest.mark.release),
+    ],
+)
+def test_database_moves_from_docker_to_kubernetes(
+    cluster: Cluster, kube: KubernetesCluster, tmp_path: Path, kills: Sequence[str]
+) -> None:
     with ExitStack() as stack:
         namespace, storage_class = kube.create_namespace(), kube.create_volumes(1)
         controller = add_controller(cluster, tmp_path, IARNET_BUILDS__REGISTRY=kube.registry)
@@ -192,7 +211,7 @@ def test_database_moves_from_docker_to_kubernetes(cluster: Cluster, kube: Kubern
         ledger = Ledger(controller, "settler", kube=kube, namespace=namespace)
         ledger.deploy(tmp_path)
 
-        ledger.move_with_kills("k8s", KILLS)
+        ledger.move_with_kills("k8s", kills)
         assert ledger.list_servers() == ["k8s"]
         assert (
             kube.get("statefulsets", f"--namespace={namespace}", "-l=iarnet.component=iarnet-helper")["items"] == []
