@@ -3,7 +3,7 @@
 Every provider implements `Provider`. The other protocols are optional: a provider declares them in its
 `ProviderCapabilities`, and callers obtain them through `iarnet.providers.capabilities`.
 
-The contract tests in `tests/contract/` run against every implementation.
+The contract tests in `tests/contract/providers/` run against every implementation.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Sequence
