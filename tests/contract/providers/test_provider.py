@@ -120,7 +120,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     limited_marks = {
         "process": [pytest.mark.needs("debian-package")],
         "kubernetes": [pytest.mark.needs("kubernetes")],
-        "qemu": [needs_x86, pytest.mark.needs("third-party")],
+        # Most tests boot an emulated guest. The code that QEMU shares with `process` is covered by that parameter.
+        "qemu": [needs_x86, pytest.mark.needs("third-party"), pytest.mark.release],
     }
     params += [
         pytest.param(id, marks=limited_marks.get(id, []))
