@@ -1,4 +1,7 @@
-"""A namespace that someone else runs: Pod Security `restricted`, a ResourceQuota and a LimitRange."""
+"""A namespace that someone else runs: Pod Security `restricted`, a ResourceQuota and a LimitRange.
+
+The refusals are in `tests/integration/providers/test_kubernetes_namespace_rules.py`.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -113,13 +116,9 @@ def test_limits_follow_the_namespace_and_pods_have_the_operators_settings(site: 
     for pod in pods:
         assert (pod["serviceAccountName"], pod["priority"]) == ("workload", 10)
         assert pod["topologySpreadConstraints"][0]["topologyKey"] == "topology.kubernetes.io/zone"
-    for key in ("cpu_limit", "cpu"):
-        assert "LimitRange small allows at most 500m" in site.read_error("plan", "fitted", f"--set=web.{key}=0.8")
-    error = site.read_error("plan", "fitted", "--set=web.user=0")
-    assert "as root" in error
-    assert "--set web.user=1000" in error
-    node.ok("deploy", "fitted", "--set=web.cpu_limit=450m", "--set=web.replicas=1")
-    assert [pod["containers"][0]["resources"]["limits"]["cpu"] for pod in site.list_pods("fitted")] == ["450m"]
+
+    # The namespace's rules are checked during planning, before anything is changed.
+    assert "LimitRange small allows at most 500m" in site.read_error("plan", "fitted", "--set=web.cpu_limit=0.8")
 
 
 def test_generated_image_uses_a_managed_database_that_moves_in_and_out(site: Site, tmp_path: Path) -> None:
@@ -177,6 +176,7 @@ def test_volumes_of_two_users_move_in_are_restored_and_move_out(site: Site, tmp_
     assert list_files() == before
 
 
+@pytest.mark.release  # a second third-party image that starts as its server's user, after PostgreSQL
 def test_cache_starts_with_its_defaults(site: Site) -> None:
     site.node.ok("resources", "create", "redis", "tenant-cache", "--provider=shared")
     assert run_script(site.node, "tenant-cache", "id -u; redis-cli save", "server").split() == ["999", "OK"]
@@ -192,12 +192,3 @@ def test_task_with_files_has_default_resources(site: Site) -> None:
     assert (task := wait_for_end(node, copier))["state"] == "succeeded", task
     assert unpack_files(node.api("GET", f"/api/v1/tasks/{copier}/download").content) == {"out": b"hello"}
     assert "--user 1000" in wait_for_end(node, root)["error"]["hint"]
-
-
-@pytest.mark.parametrize("option", ["service_account", "priority_class"])
-def test_missing_object_fails_the_plan(site: Site, tmp_path: Path, option: str) -> None:
-    id = option.replace("_", "-")
-    site.register(id, namespace := site.cluster.create_namespace(), **{option: "absent"})
-    source = repository(tmp_path / id, **{"iarnet.yaml": SMALL.replace("provider: shared", f"provider: {id}")})
-    assert f"correct the provider's `{option}`" in site.read_error("deploy", source.url, "--name", f"no-{id}")
-    assert not site.cluster.get("all", "-n", namespace)["items"]

@@ -101,6 +101,13 @@ def test_default_cpu_limit_follows_the_quota(hard: dict[str, str], expected: int
     assert read(build_pod(ESTIMATED, limits)["containers"][0], "cpu") == (250, expected)
 
 
+def test_declared_cpu_limit_is_not_lowered_to_follow_the_quota() -> None:
+    quota = {"spec": {"hard": {"requests.cpu": "4", "limits.cpu": "4"}}}
+    limits = NamespaceLimits(limit(max={"cpu": "500m"}).ranges, [quota])
+    spec = ESTIMATED.model_copy(update={"container": ContainerOptions(cpu_limit_millis=450)})
+    assert read(build_pod(spec, limits)["containers"][0], "cpu") == (250, 450)
+
+
 def test_gateway_gets_the_limit_that_a_quota_requires() -> None:
     limits = NamespaceLimits(quotas=[{"spec": {"hard": {"limits.cpu": "4"}}}])
     assert read(build_pod(None, limits)["containers"][0], "cpu") == (50, 400)
