@@ -1,4 +1,7 @@
-"""Pools that create machines, against Moto's EC2 server. The node and the machines are in network namespaces."""
+"""Pools that create machines, against Moto's EC2 server. The node and the machines are in network namespaces.
+
+The vendor's errors and the rules for keeping a machine are in `tests/unit/providers/test_cloud_machine_steps.py`.
+"""
 
 import sqlite3
 import tarfile
@@ -24,7 +27,7 @@ from tests.support.node.tasks import (
     wait_for_end,
     wait_for_output,
 )
-from tests.support.providers.cloud import KEY_ID, SECRET_KEY, Ec2, Hypervisor, get_pool, run_ec2
+from tests.support.providers.cloud import SECRET_KEY, Ec2, Hypervisor, get_pool, run_ec2
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -80,7 +83,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[C
 @pytest.fixture
 def cloud(lab: Cloud) -> Iterator[Cloud]:
     yield lab
-    lab.ec2.key_id, lab.ec2.refusal, lab.hypervisor.has_wrong_host_key = KEY_ID, "", False
+    lab.hypervisor.has_wrong_host_key = False
     print(*(line for line in lab.node.tail(500).splitlines() if "api.access" not in line), sep="\n")
 
 
@@ -162,21 +165,6 @@ def test_kills_at_every_step_leave_no_second_machine_and_no_orphan(cloud: Cloud)
     assert (read_output(node, task), cloud.list_states("killed")) == (["hello"], ["terminated"])
 
 
-def test_vendor_errors_are_reported_and_leave_nothing_running(cloud: Cloud) -> None:
-    node, ec2 = cloud.node, cloud.ec2
-    cloud.create_pool("refused")
-    for name, code, text in (("VcpuLimitExceeded", "", "higher quota"), ("AuthFailure", "other", "rejected the")):
-        ec2.refusal, ec2.key_id, before = name, code or KEY_ID, ec2.requests
-        task = cloud.submit("refused")
-        cloud.wait_for_reason(task, text)
-        problem = cloud.wait_until_empty("refused")["problem"]
-        assert (name in problem["message"], problem["failures"], ec2.requests - before) == (True, 1, 0 if code else 1)
-        assert name in node.ok("providers", "pools", "show", "refused").err
-        node.ok("tasks", "stop", task)
-        node.ok("providers", "pools", "set", "refused", f"--max-machines={1 if code else 2}")
-    assert cloud.list_states("refused") == []
-
-
 def test_machine_with_another_host_key_never_counts_as_answering(cloud: Cloud) -> None:
     cloud.hypervisor.has_wrong_host_key = True
     cloud.create_pool("silent", "--start-timeout=15s")
@@ -204,28 +192,6 @@ def test_terminated_workflow_and_terminated_instance_leave_nothing(cloud: Cloud)
     assert "terminated at the vendor" in cloud.wait_until_empty("lost")["problem"]["message"]
     node.ok("providers", "pools", "set", "lost", "--max-machines=0")
     assert wait_for_end(node, task, 60)["state"] == "lost"
-
-
-def test_machine_with_a_volume_keeps_its_key_until_the_vendor_reports_its_end(cloud: Cloud) -> None:
-    node = cloud.node
-    cloud.create_pool("hidden", "--idle-timeout=1h")
-    keeper = worker("store", volumes="{data: /data}", placement="{pool: hidden}", stop_grace_period="0s")
-    url = application(node.directory / "cellar", keeper).url
-    assert "allocations create --pool hidden" in " ".join(node.cli("deploy", url, "--name", "cellar").err.split())
-    wait_for_end(node, cloud.submit("hidden"))
-    node.ok("deploy", url, "--name", "cellar")
-    node.ok("apps", "stop", "cellar")
-    machine = cloud.wait_for_machine("hidden", "ready", "holds the volume cellar/")
-    assert "holds the volume cellar/" in " ".join(node.cli("providers", "rm", machine["name"], "--yes").err.split())
-
-    cloud.ec2.call("delete_tags", Resources=[machine["instance_id"]], Tags=[{"Key": "iarnet:pool"}])
-    cloud.hypervisor.power_off(machine["instance_id"])
-    cloud.wait_for_machine("hidden", "ready", "the vendor does not list")
-    assert f"provider-{machine['name']}/ssh_key" in node.ok("--json", "env", "secrets", "ls").out
-    cloud.ec2.call("terminate_instances", InstanceIds=[machine["instance_id"]])
-    assert "terminated at the vendor" in cloud.wait_until_empty("hidden")["problem"]["message"]
-    node.cli("apps", "rm", "cellar", "--yes", "--force")
-    node.cli("volumes", "rm", "cellar/store/data", "--provider", machine["name"], "--force", "--yes")
 
 
 def test_volumes_and_foreign_instances_survive_and_orphans_do_not(cloud: Cloud) -> None:

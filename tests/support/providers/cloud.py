@@ -131,11 +131,6 @@ class Hypervisor:
                 if user_data := attribute.get("UserData", {}).get("Value"):
                     self._boot(self._machines[id], running[id], b64decode(user_data).decode())
 
-    def power_off(self, instance_id: str) -> None:
-        """End an instance's host for good, although the vendor still reports it as running."""
-        with self._lock:
-            self._machines[instance_id].close()
-
     def _boot(self, stack: ExitStack, address: str, user_data: str) -> None:
         config, host = json.loads(user_data.removeprefix("#cloud-config\n")), self._internet.add_host()
         host.run("ip", "address", "add", f"{address}/24", "dev", "eth0")

@@ -7,6 +7,8 @@ import httpx
 import pytest
 
 from api.context import ApiContext
+from iarnet.models.provider import MACHINE_POOL_LABEL, ProviderRegistration
+from iarnet.models.volume import VolumeRecord
 from tests.support.providers.cloud import CREDENTIAL, KEY_ID, SECRET_KEY, Ec2, run_ec2
 from tests.support.users import add_user, bearer
 
@@ -66,3 +68,16 @@ async def test_only_an_administrator_changes_the_cloud_settings(
 
     assert await edit(description="Overflow") == 200
     assert await edit(cloud=body["cloud"] | {"max_machines": 9}) == 403
+
+
+async def test_provider_of_a_machine_with_a_volume_is_not_removed(
+    client: httpx.AsyncClient, api_context: ApiContext
+) -> None:
+    machine = ProviderRegistration(id="burst-1", name="burst-1", type="vm", labels={MACHINE_POOL_LABEL: "burst"})
+    await api_context.store.providers.register(machine)
+    await api_context.store.volumes.record([VolumeRecord(app="shop", key="db/data", provider_id=machine.id)])
+
+    response = await client.delete(f"/api/v1/providers/{machine.id}")
+
+    assert response.status_code == 409
+    assert "holds the volume shop/db/data" in response.text

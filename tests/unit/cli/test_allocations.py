@@ -1,10 +1,17 @@
 """`iarnet providers allocations` and `iarnet providers pools`, against a node whose queue is not dispatched."""
 
 import json
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from typing import Any
 
+import pytest
 from typer.testing import Result
+
+from iarnet.models.pool import Pool
+from iarnet.store.factory import open_store
+from tests.unit.cli.conftest import RunningNode
+from tests.unit.scheduling.queue.test_scale_out import PROBLEM, build_pool
+from tests.unit.scheduling.queue.test_task_queue import NOW
 
 Call = Callable[..., Result]
 
@@ -80,3 +87,22 @@ def test_pool_is_created_changed_and_deleted_once_unused(call: Call) -> None:
     run(call, f"tasks stop {task['id']}")
     run(call, "providers pools rm fast --yes")
     assert "Pool 'fast' not found" in refuse(call, "run -d --pool fast busybox")
+
+
+@pytest.fixture
+async def failing_pool(node: RunningNode) -> AsyncIterator[Pool]:
+    """Store a pool whose last machine the vendor has refused."""
+    pool = build_pool("refused", problem=PROBLEM)
+    store = await open_store(f"sqlite:///{node.data_dir / 'iarnet.db'}", lambda: NOW)
+    await store.pools.create(pool)
+    yield pool
+    await store.pools.delete(pool.name)
+    await store.aclose()
+
+
+def test_pool_shows_its_problem_until_its_cloud_settings_change(call: Call, failing_pool: Pool) -> None:
+    shown = call("providers", "pools", "show", failing_pool.name)
+    assert f"{PROBLEM.message} {PROBLEM.hint}" in shown.stderr
+
+    assert run(call, f"providers pools set {failing_pool.name} --description Overflow")["problem"]
+    assert run(call, f"providers pools set {failing_pool.name} --max-machines 2")["problem"] is None
