@@ -1,11 +1,13 @@
-"""The requests about backups that are refused before a workflow starts."""
+"""What the API refuses before it starts a backup or a restore, and what it passes on to the workflow."""
 
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import httpx
 import pytest
 
+from activities.change_starter import ChangeStarter
 from api.context import ApiContext
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.errors import InvalidUrl
@@ -72,3 +74,22 @@ async def test_incomplete_backup_is_not_restored(api_context: ApiContext, client
     backup = await api_context.store.backups.add(build_backup(status="failed"))
     response = await client.post(f"/api/v1/backups/{backup.id}/restore", json={"replace": True})
     assert (response.status_code, "has the status failed" in response.text) == (409, True)
+
+
+async def test_restore_gets_the_options_and_what_its_caller_may_not_do(
+    api_context: ApiContext, client: httpx.AsyncClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start = AsyncMock(return_value="a" * 32)
+    monkeypatch.setattr(ChangeStarter, "start", start)
+    backup = await api_context.store.backups.add(build_backup(manifest="0" * 8))
+    operator = bearer(await add_user(api_context, "olga", "operator", "default"))
+
+    options = {"into": "twin", "safety_backup": "none"}
+    response = await client.post(f"/api/v1/backups/{backup.id}/restore", json=options, headers=operator)
+
+    assert response.status_code == 202, response.text
+    _, request = start.call_args.args
+    assert request.app == "twin"
+    assert request.safety_backup == "none"
+    assert {"app.add_capabilities", "node.read_files"} <= set(request.denied_actions)
+    assert "app.create" not in request.denied_actions
