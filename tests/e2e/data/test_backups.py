@@ -1,6 +1,8 @@
-"""Backups and restores on a node, with restic, Docker, PostgreSQL and an S3 server."""
+"""Backups and restores on a node, with restic, Docker, PostgreSQL and an S3 server.
 
-import asyncio
+`tests/workflows/test_backup_failures.py` has the failures of targets, which need no real container.
+"""
+
 import json
 import signal
 import subprocess
@@ -10,15 +12,13 @@ from typing import Any
 
 import docker
 import pytest
-from temporalio.api.workflowservice.v1 import RespondActivityTaskCompletedByIdRequest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
-from tests.support.data.backups import damage_largest_pack, mount_small_disk, require_restic
+from tests.support.data.backups import require_restic
 from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.repository import repository
-from tests.support.node.temporal_client import connect_client
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
 # The program refuses to start on a volume with the file `poison`.
@@ -110,55 +110,18 @@ def test_postgres_is_restored_in_place_under_a_new_name_and_after_its_deletion(r
     assert len([each for each in list_backups(running, "ledger") if each["status"] != "deleting"]) == 2
 
 
-def test_failed_restores_leave_the_data_as_it_was(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
+def test_failed_restore_puts_the_earlier_data_back(running: NodeProcess, repositories: Path) -> None:
     deploy_notes(running, repositories, "diary")
-    running.ok("backups", "targets", "create", "fragile", str(tmp_path / "fragile"))
-    run_script(running, "diary", "head -c 2000000 /dev/urandom > /data/noise; touch /data/poison")
-    poisoned = back_up(running, "diary", "--target", "fragile")
-    run_script(running, "diary", "rm /data/*; echo current > /data/note")
+    run_script(running, "diary", "touch /data/poison")
+    poisoned = back_up(running, "diary")
+    run_script(running, "diary", "rm /data/poison; echo current > /data/note")
 
     failed = running.cli("backups", "restore", poisoned, "--yes")
-    assert (failed.code != 0, "The earlier data is back" in failed.err) == (True, True), failed.err
+
+    assert failed.code != 0
+    assert "The earlier data is back" in failed.err, failed.err
     assert run_script(running, "diary", "ls /data; cat /data/note") == "note\ncurrent"
-
-    started = running.instances("diary")
-    damage_largest_pack(tmp_path / "fragile")
-    failed = running.cli("backups", "restore", poisoned, "--yes")
-    assert "BackupCorrupt" in failed.err, failed.err
-    assert running.api("GET", f"/api/v1/backups/{poisoned}").json()["status"] == "corrupt"
-    assert (running.instances("diary"), run_script(running, "diary", "cat /data/note")) == (started, "current")
     assert not list_leftovers(running, "diary")
-
-    assert "WrongBackupKey" in running.cli("backups", "targets", "create", "twin", f"/{tmp_path / 'fragile'}").err
-    (tmp_path / "fragile").rename(tmp_path / "unmounted")
-    assert "has no repository" in running.cli("backups", "create", "diary", "--target", "fragile").err
-    assert not (tmp_path / "fragile").exists()
-
-
-def test_full_target_and_wrong_key_change_nothing(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
-    def change_key(old: str, new: str) -> None:
-        (file := tmp_path / "key").write_text(new)
-        command = ["restic", "--no-cache", f"--repo={disk / 'album'}", "key", "passwd", f"--new-password-file={file}"]
-        subprocess.run(command, env=running.environment | {"RESTIC_PASSWORD": old}, timeout=120, check=True)
-
-    deploy_notes(running, repositories, "album", "database")
-    run_script(running, "album", "echo first > /data/note")
-    running.api("PUT", "/api/v1/secrets/tiny/key", {"value": "the-first-key"}).raise_for_status()
-    with mount_small_disk(tmp_path / "disk") as disk:
-        running.ok("backups", "targets", "create", "tiny", str(disk / "album"), "--key", "tiny/key")
-        backup = back_up(running, "album", "--target", "tiny")
-        run_script(running, "album", "echo second > /data/note; head -c 6000000 /dev/urandom > /data/noise")
-        before = run_script(running, "album", "md5sum /data/*")
-
-        change_key("the-first-key", "another-key")
-        failed = running.cli("backups", "restore", backup, "--yes")
-        assert "WrongBackupKey" in failed.err, failed.err
-        change_key("another-key", "the-first-key")
-        failed = running.cli("backups", "create", "album", "--target", "tiny")
-        assert "BackupTargetFull" in failed.err, failed.err
-        assert run_script(running, "album", "md5sum /data/*") == before
-        assert [each["status"] for each in list_backups(running, "album")] == ["failed", "succeeded"]
-        running.ok("backups", "verify", backup)
 
 
 def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, repositories: Path) -> None:
@@ -195,23 +158,6 @@ def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, 
     assert run_script(running, "index", "cat /data/note /extra/note") == "new\nnew"
     until(lambda: read_status() == "running", "it is running")
     until(lambda: not list_leftovers(running, "index"), "the scratch volumes are gone")
-
-
-def test_backup_whose_step_was_completed_through_temporal_fails(running: NodeProcess, repositories: Path) -> None:
-    async def complete_pending_activity() -> None:
-        client = await connect_client(running)
-        (pending,) = (await client.get_workflow_handle("change.draft").describe()).raw_description.pending_activities
-        request = RespondActivityTaskCompletedByIdRequest(
-            namespace=running.namespace, workflow_id="change.draft", activity_id=pending.activity_id
-        )
-        await client.workflow_service.respond_activity_task_completed_by_id(request)
-
-    deploy_notes(running, repositories, "draft")
-    start_and_crash(running, "backups", {"app": "draft"}, "backup.written")
-    asyncio.run(complete_pending_activity())
-    running.up(200)
-    (backup,) = until(lambda: [b for b in list_backups(running, "draft") if b["finished_at"]], "it has ended", 120)
-    assert (backup["status"], "did not run" in backup["failure"]["message"]) == ("failed", True)
 
 
 def test_backup_and_restore_continue_after_crashes(running: NodeProcess, repositories: Path) -> None:

@@ -6,7 +6,6 @@ import sqlite3
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -152,8 +151,11 @@ def wait_for_alert(node: NodeProcess, rule: str, app: str) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_sqlite_is_intact_in_20_backups_under_writes(running: NodeProcess, lite: str, tmp_path: Path) -> None:
-    counts = [count_transactions(running, make_backup(running, lite), tmp_path) for _ in range(20)]
+@pytest.mark.parametrize("repetitions", [3, pytest.param(20, marks=pytest.mark.release)])
+def test_sqlite_is_intact_in_backups_under_writes(
+    running: NodeProcess, lite: str, tmp_path: Path, repetitions: int
+) -> None:
+    counts = [count_transactions(running, make_backup(running, lite), tmp_path) for _ in range(repetitions)]
     assert counts == sorted({*counts}), "it was written to between any two backups"
     assert not {"instance.restarted", "instance.unhealthy"} & {*list_events(running, lite)}
     assert not list_leftovers(running, lite)
@@ -253,34 +255,28 @@ def test_failed_dump_falls_back_to_a_copy(running: NodeProcess, repositories: Pa
     assert running.api("GET", f"/api/v1/backups/{backup['id']}").json()["verified_at"]
 
 
-def test_partial_backup_alerts_and_can_be_restored(running: NodeProcess, repositories: Path) -> None:
+def test_writer_that_cannot_be_frozen_makes_a_backup_partial(running: NodeProcess, repositories: Path) -> None:
     component = {"image": "busybox:stable", "command": "sleep 3600", "volumes": {"data": "/data"}}
     declaration = json.dumps({"components": dict.fromkeys(("broken", "files"), component)})
     running.ok("deploy", repository(repositories / "mixed", iarnet_DOT_yaml=declaration).url, "--name", "mixed")
-    run_script(running, "mixed", "echo kept > /data/note")
+    run_script(running, "mixed", "head -c 30000000 /dev/urandom > /data/log", "broken")
+
+    # The node cannot freeze a container that it does not manage.
     volume = DockerNames(running.owner).volume("mixed", "broken", "data")
     with closing(docker.DockerClient(base_url=running.docker_url, version="auto", timeout=60)) as engine:
-        run = partial(engine.containers.run, "busybox:stable", volumes=[f"{volume}:/data"], network_mode="none")
-        run(["mknod", "/data/device", "c", "1", "3"], remove=True)
-        failed = running.cli("backups", "create", "mixed")
-        assert (failed.code != 0, "Data of broken is missing" in " ".join(failed.err.split())) == (True, True), failed
-        (backup,) = list_backups(running, "mixed")
-        assert [part["component"] for part in backup["parts"]] == ["files"]
-        wait_for_alert(running, "backup-failed", "mixed")
-        run_script(running, "mixed", "rm /data/note")
-        assert "is partial" in running.ok("backups", "restore", backup["id"], "--yes").err
-        assert run_script(running, "mixed", "cat /data/note") == "kept"
-        assert list_backups(running, "mixed")[-1]["status"] == "partial"
-        assert running.ok("backups", "verify", backup["id"]).out.startswith("The checksums of backup")
-
-        # The node cannot freeze a container that it does not manage.
-        run(["sh", "-c", "rm /data/device; head -c 30000000 /dev/urandom > /data/log"], remove=True)
-        stranger = run(["timeout", "300", "sh", "-c", "while usleep 500; do echo >> /data/log; done"], detach=True)
+        command = ["timeout", "300", "sh", "-c", "while usleep 500; do echo >> /data/log; done"]
+        stranger = engine.containers.run(
+            "busybox:stable", command, volumes=[f"{volume}:/data"], network_mode="none", detach=True
+        )
         try:
             backup = make_backup(running, "mixed")
         finally:
             stranger.remove(force=True)
-    assert (backup["status"], [part["is_consistent"] for part in backup["parts"]]) == ("partial", [False, True])
+
+    assert backup["status"] == "partial"
+    assert [part["is_consistent"] for part in backup["parts"]] == [False, True]
+    wait_for_alert(running, "backup-failed", "mixed")
+    assert running.ok("backups", "verify", backup["id"]).out.startswith("The checksums of backup")
 
 
 @pytest.mark.timeout(900)  # includes starting the shared cluster

@@ -1,24 +1,21 @@
-"""Restores of applications and resources that a node lacks: on a new node, after a deletion, and as a copy."""
+"""Restores of applications and resources that a node lacks: on a new node, after a deletion, and as a copy.
+
+`tests/workflows/test_recreation.py` has the manifests that a node refuses or adapts.
+"""
 
 import base64
-import json
 import re
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.e2e.data.test_backups import back_up, list_backups, query, run_schedule, run_script, start_and_crash
 from tests.support.data.backups import require_restic
+from tests.support.data.restic_repository import create_repository
 from tests.support.node.harness import NodeProcess, run_node, until
-from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.repository import repository
-from tests.support.providers.kubernetes_cluster import KubernetesCluster
-from tests.support.users import add_user_over_http, bearer
 
 KEY, SECRET = "the-key-of-the-target", "sk-live-4c1d7e"
 STATELESS = """
@@ -36,7 +33,9 @@ MIGRATION = "  migrate: {{kind: job, image: busybox:stable, command: {command}, 
 @pytest.fixture(scope="module")
 def target(tmp_path_factory: pytest.TempPathFactory) -> Path:
     require_restic()
-    return tmp_path_factory.mktemp("target")
+    directory = tmp_path_factory.mktemp("target")
+    create_repository(directory, KEY)
+    return directory
 
 
 @pytest.fixture(scope="module")
@@ -57,18 +56,6 @@ def new(tmp_path_factory: pytest.TempPathFactory, old: NodeProcess, target: Path
 def add_target(node: NodeProcess, name: str, target: Path) -> None:
     node.api("PUT", "/api/v1/secrets/nas/key", {"value": KEY}).raise_for_status()
     node.ok("backups", "targets", "create", name, str(target), "--key", "nas/key")
-
-
-def restic(target: Path, *words: str, stdin: str = "") -> str:
-    command = [shutil.which("restic") or "", "--no-cache", f"--repo={target}", *words]
-    return subprocess.check_output(command, input=stdin, env={"RESTIC_PASSWORD": KEY}, text=True, timeout=120)
-
-
-def forge(target: Path, manifest: dict[str, Any], id: str) -> str:
-    content = json.dumps(manifest | {"backup": manifest["backup"] | {"id": id}})
-    tags = f"--tag=manifest,backup={id},app={manifest['backup']['app']}"
-    restic(target, "backup", "--stdin", "--stdin-filename=manifest.json", tags, stdin=content)
-    return id
 
 
 def read_history(node: NodeProcess, app: str) -> str:
@@ -175,53 +162,6 @@ def test_application_returns_after_its_deletion_and_on_a_new_node(
     assert run_schedule(new, "diary") == 0
     scheduled = [(b["target"], b["status"]) for b in list_backups(new, "diary") if b["cause"] == "schedule"]
     assert scheduled == [("found", "succeeded")] * 2, "retention spares the other node's backup"
-
-
-def test_newer_and_forged_manifests_change_nothing(old: NodeProcess, target: Path, tmp_path: Path) -> None:
-    old.api("PUT", "/api/v1/secrets/tls/node-key", {"value": SECRET}).raise_for_status()
-    source = repository(tmp_path / "album", iarnet_DOT_yaml=NOTES)
-    assert "is a credential" in old.cli("deploy", source.url, "--secret", "files.env.KEY=tls/node-key").err
-    old.ok("deploy", "album")
-    backup = old.ok("--json", "backups", "create", "album", "--target", "nas").json
-    content = restic(target, "dump", backup["manifest"], "/manifest.json")
-    assert SECRET not in content, "the project's administrators can read the target's key"
-    manifest = json.loads(content)
-    newer = forge(target, manifest | {"version": 1000}, "a" * 12)
-    manifest["revision"]["overrides"] = {"secrets": {"files.env.KEY": "tls/node-key"}}
-    thieving = forge(target, manifest, "f" * 12)
-    manifest["revision"]["overrides"] = {"values": {"files.capabilities": "SYS_ADMIN"}}
-    privileged = forge(target, manifest, "b" * 12)
-    manifest["configuration"]["source"]["url"] = "file:///etc/a@[b]"
-    local = forge(target, manifest, "c" * 12)
-    old.ok("backups", "ls", "--refresh")
-    instances = old.instances("album")
-
-    refused = old.cli("backups", "restore", newer, "--yes")
-    assert ("BackupTooNew" in refused.err, "Upgrade this node" in refused.err) == (True, True), refused.err
-    assert "restored/twin/tls/node-key" in old.cli("backups", "restore", thieving, "--as", "twin").err
-    operator = bearer(add_user_over_http(old.url, old.token, "olga", "operator"))
-    for id, permission in ((privileged, "app.add_capabilities"), (local, "node.read_files")):
-        old.api("POST", f"/api/v1/backups/{id}/restore", {"into": "twin"}, operator).raise_for_status()
-        old.temporal("workflow", "result", "-w", "change.twin", timeout_s=200)
-        failure = old.ok("--json", "backups", "show", id).json["restores"][0]["failure"]
-        assert (failure["code"], permission in failure["message"]) == ("Forbidden", True), failure
-    assert (old.api("GET", "/api/v1/apps/twin").status_code, old.instances("album")) == (404, instances)
-
-
-def test_application_returns_on_kubernetes(
-    old: NodeProcess, target: Path, kube: KubernetesCluster, tmp_path: Path
-) -> None:
-    source = repository(tmp_path / "wiki", iarnet_DOT_yaml=STATELESS + "    volumes: {data: /data}\n")
-    old.ok("deploy", source.url, "--set", "files.placement.provider=local-docker")
-    run_script(old, "wiki", "echo saved > /data/note")
-    backup = back_up(old, "wiki", "--target", "nas")
-    for image in ("busybox:stable", HELPER_IMAGE):
-        kube.push_image(image)
-    with run_cluster_node(tmp_path / "node", kube) as node:
-        add_target(node, "nas", target)
-        node.ok("backups", "restore", backup)
-        assert run_script(node, "wiki", "cat /data/note") == "saved"
-        assert list_objects(kube, node, "wiki", "pvc")
 
 
 def test_uploaded_code_is_restored_into_the_store(old: NodeProcess, new: NodeProcess, tmp_path: Path) -> None:

@@ -1,8 +1,10 @@
-"""Backups and restores of applications that are stopped, crashed, damaged or deleted."""
+"""Restores of stopped and damaged applications, and of the settings of database servers.
 
-import re
+`tests/workflows/test_restores.py` has the variants that need no real container.
+"""
+
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -14,14 +16,12 @@ from iarnet.models.rollout import ACTIVE_STATUSES
 from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.e2e.data.test_backups import (
     back_up,
-    deploy_notes,
     list_backups,
     list_leftovers,
     query,
-    run_schedule,
     run_script,
 )
-from tests.support.data.backups import damage_largest_pack, mount_small_disk, require_restic
+from tests.support.data.backups import require_restic
 from tests.support.data.resource_client.image import require_server_image
 from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import create_cluster, start_network
@@ -29,7 +29,7 @@ from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE
 
-# `files` records what it finds at each start. `report` shares a volume, and fails once its own has the file `broken`.
+# `files` records what it finds at each start. `report` shares a volume.
 SHARED = """
 services:
   files:
@@ -39,20 +39,10 @@ services:
     volumes: ["data:/data"]
   report:
     image: busybox:stable
-    command: sh -c 'test ! -e /own/broken && exec httpd -f -p 6001'
+    command: httpd -f -p 6001
     expose: ["6001"]
     volumes: ["data:/data:ro", "own:/own"]
 volumes: {data: {}, own: {}}
-"""
-MIGRATED = """
-services:
-  migrate: {image: "busybox:stable", command: touch /data/first, volumes: ["data:/data"]}
-  files:
-    image: busybox:stable
-    command: sleep 3600
-    volumes: ["data:/data"]
-    depends_on: {migrate: {condition: service_completed_successfully}}
-volumes: {data: {}}
 """
 # Both revisions of a rollout can write to a directory of the repository.
 CANARY = """
@@ -129,96 +119,6 @@ def test_lost_volumes_are_filled_before_anything_starts(running: NodeProcess, re
     assert run_script(running, "emptied", "cat /data/starts") == "start:ab"
 
 
-def test_program_that_crashes_on_any_data_does_not_prevent_a_restore(
-    running: NodeProcess, repositories: Path
-) -> None:
-    deploy_shared(running, repositories, "flaky")
-    run_script(running, "flaky", "echo good > /data/note")
-    backup = back_up(running, "flaky", "--component", "files")
-    run_script(running, "flaky", "echo bad > /data/note")
-    run_script(running, "flaky", "touch /own/broken", "report")
-    assert "`iarnet apps stop flaky`" in " ".join(running.cli("backups", "restore", backup, "--yes").err.split())
-
-    until(lambda: running.cli("apps", "stop", "flaky").code == 0, "it is stopped", 120)
-    failed = running.cli("backups", "restore", backup, "--yes")
-    assert (failed.code != 0, "The data was restored, but flaky did not start" in failed.err) == (True, True), (
-        failed.err
-    )
-    assert run_script(running, "flaky", "cat /data/note") == "good"
-
-
-def test_crashed_application_is_restored(running: NodeProcess, repositories: Path) -> None:
-    deploy_notes(running, repositories, "toppled", "database")
-    run_script(running, "toppled", "echo good > /data/note")
-    backup = back_up(running, "toppled")
-    running.cli("exec", "-a", "toppled", "files", "--", "sh", "-c", "touch /data/poison; kill -9 $(pidof httpd)")
-    until(
-        lambda: "restart-failed" in running.ok("--json", "apps", "events", "toppled").out, "a restart has failed", 120
-    )
-    running.ok("backups", "restore", backup, "--yes")
-    assert (run_script(running, "toppled", "ls /data"), read_status(running, "toppled")) == ("note", "running")
-
-
-def test_safety_backup_avoids_a_full_target(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
-    deploy_notes(running, repositories, "crowded")
-    run_script(running, "crowded", "echo first > /data/note")
-    restore = ("--json", "backups", "restore", back_up(running, "crowded"), "--yes")
-    run_script(running, "crowded", "echo second > /data/note")
-    with mount_small_disk(tmp_path / "disk") as disk:
-        running.ok("backups", "targets", "create", "nas", str(disk / "crowded"))
-        running.ok("backups", "schedules", "set", "crowded", "--every", "744", "--target", "nas")
-        with suppress(OSError):
-            (disk / "filler").write_bytes(bytes(5 << 20))
-        failed = running.cli(*restore[1:], "--safety-backup", "nas")
-        assert ("BackupTargetFull" in failed.err, ".go:" in failed.err) == (True, False), failed.err
-        assert run_script(running, "crowded", "cat /data/note") == "second"
-
-        restored = running.ok(*restore).json
-        assert restored["notes"] == ["The backup target nas has no space left. The safety backup goes to local."]
-        assert run_script(running, "crowded", "cat /data/note") == "first"
-
-        before = len(list_backups(running, "crowded"))
-        running.ok("backups", "restore", restored["previous_backup_id"], "--yes", "--safety-backup", "none")
-        assert run_script(running, "crowded", "cat /data/note") == "second"
-        assert len(list_backups(running, "crowded")) == before
-
-
-def test_damaged_backup_leaves_a_stopped_application_as_it_is(
-    running: NodeProcess, repositories: Path, tmp_path: Path
-) -> None:
-    deploy_notes(running, repositories, "brittle")
-    running.ok("backups", "targets", "create", "fragile", str(tmp_path / "fragile"))
-    run_script(running, "brittle", "head -c 2000000 /dev/urandom > /data/noise")
-    backup = back_up(running, "brittle", "--target", "fragile")
-    run_script(running, "brittle", "mv /data/noise /data/current")
-    running.ok("apps", "stop", "brittle")
-    damage_largest_pack(tmp_path / "fragile")
-    failed = running.cli("backups", "restore", backup, "--yes")
-    assert ("BackupCorrupt" in failed.err, ".go:" in failed.err) == (True, False), failed.err
-    assert (read_status(running, "brittle"), list_leftovers(running, "brittle")) == ("stopped", [])
-    change_volume(running, "brittle", 'test "$(ls)" = current')
-
-
-def test_stopped_and_deleted_applications_are_backed_up(running: NodeProcess, repositories: Path) -> None:
-    deploy_notes(running, repositories, "dormant", "database")
-    run_script(running, "dormant", "echo kept > /data/note")
-    running.ok("backups", "schedules", "set", "dormant", "--every", "744")
-    running.ok("apps", "stop", "dormant")
-    assert run_schedule(running, "dormant") == 0
-    (scheduled,) = list_backups(running, "dormant")
-    assert (scheduled["status"], read_status(running, "dormant")) == ("succeeded", "stopped")
-    assert running.ok("--json", "backups", "verify", scheduled["id"]).json["checks"][0]["level"] == "health"
-    assert (read_status(running, "dormant"), running.instances("dormant")) == ("stopped", {})
-
-    running.ok("apps", "rm", "dormant", "--yes")
-    kept = back_up(running, "dormant")
-    running.ok("backups", "verify", kept)
-    assert not list_leftovers(running, "dormant")
-    deploy_notes(running, repositories, "dormant-copy", "database")
-    running.ok("backups", "restore", kept, "--as", "dormant-copy", "--yes")
-    assert run_script(running, "dormant-copy", "cat /data/note") == "kept"
-
-
 def test_settings_of_postgresql_travel_with_its_backup(running: NodeProcess) -> None:
     def read_settings(name: str) -> list[str]:
         names = ("max_connections", "shared_preload_libraries", "work_mem", "lock_timeout", "jit", "archive_mode")
@@ -283,7 +183,7 @@ def test_restore_during_a_rollout_stops_both_revisions(running: NodeProcess, rep
     assert read_rollout()["status"] == before
 
 
-@pytest.mark.parametrize("kind", ["mysql", "mariadb"])
+@pytest.mark.parametrize("kind", ["mariadb", pytest.param("mysql", marks=pytest.mark.release)])
 def test_files_of_a_stopped_server_get_the_new_password(running: NodeProcess, kind: str) -> None:
     require_server_image(load_builtin_types()[kind])
     client = "MYSQL_PWD=$MYSQL_PASSWORD $(command -v mariadb || command -v mysql) -h 127.0.0.1 -u app app -Ne"
@@ -293,19 +193,6 @@ def test_files_of_a_stopped_server_get_the_new_password(running: NodeProcess, ki
     running.ok("apps", "stop", name)
     running.ok("backups", "restore", back_up(running, name), "--as", f"{name}-copy")
     assert run_script(running, f"{name}-copy", f"{client} 'SELECT n FROM notes'", "server") == "7"
-
-
-def test_newer_migration_runs_only_on_request(running: NodeProcess, repositories: Path) -> None:
-    running.ok("deploy", repository(repositories / "evolving", compose_DOT_yaml=MIGRATED).url, "--name", "evolving")
-    backup = back_up(running, "evolving")
-    running.ok("deploy", "evolving", "--set", "migrate.command=touch /data/second")
-    running.ok("apps", "stop", "evolving")
-    (note,) = running.ok("--json", "backups", "restore", backup, "--yes").json["notes"]
-    assert run_script(running, "evolving", "ls /data") == "first"
-    repeat, go_back = re.findall("`iarnet (.*?)`", note)
-    running.ok(*repeat.split())
-    assert run_script(running, "evolving", "ls /data") == "first\nsecond"
-    running.ok(*go_back.split())
 
 
 def test_stopped_application_is_restored_on_a_peer(tmp_path: Path, docker_url: str) -> None:
