@@ -12,6 +12,7 @@ from temporalio.client import Client
 from iarnet.data.backups.manifests import MANIFEST_PATH, MANIFEST_TAG
 from iarnet.models.app import AppOverrides
 from iarnet.models.backup import RESTORE_WORKFLOW, Backup, RestoreRequest
+from iarnet.models.credential import CredentialScope
 from tests.workflows.backup_harness import BackupHarness, declare_component, run_backup_harness
 from tests.workflows.move_harness import APP
 
@@ -47,12 +48,15 @@ async def import_forgery(harness: BackupHarness, backup: Backup, manifest: dict[
     await harness.scan_target(backup.target)
 
 
-async def test_manifest_omits_a_credential_that_the_overrides_name(harness: BackupHarness) -> None:
-    await harness.store.apps.set_overrides(APP, AppOverrides(secrets={"files.env.KEY": CREDENTIAL}))
+async def test_manifest_omits_the_credentials_that_the_overrides_name(harness: BackupHarness) -> None:
+    # One credential belongs to the node, and one to the project.
+    await harness.secrets.put("s3/key", SECRET, CredentialScope(purpose="backup"))
+    secrets = {"files.env.NODE_KEY": CREDENTIAL, "files.env.S3_KEY": "s3/key"}
+    await harness.store.apps.set_overrides(APP, AppOverrides(secrets=secrets))
 
     manifest = await read_manifest(harness, await harness.back_up(target="nas"))
 
-    assert manifest["configuration"]["overrides"]["secrets"] == {"files.env.KEY": CREDENTIAL}
+    assert manifest["configuration"]["overrides"]["secrets"] == secrets
     assert SECRET not in json.dumps(manifest), "the project's administrators can read the target's key"
 
 
