@@ -11,11 +11,14 @@ from pathlib import Path
 
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.e2e.data.test_backups import back_up, list_backups, query, run_schedule, run_script, start_and_crash
 from tests.support.data.backups import require_restic
 from tests.support.data.restic_repository import create_repository
 from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.repository import repository
+from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
 KEY, SECRET = "the-key-of-the-target", "sk-live-4c1d7e"
 STATELESS = """
@@ -162,6 +165,22 @@ def test_application_returns_after_its_deletion_and_on_a_new_node(
     assert run_schedule(new, "diary") == 0
     scheduled = [(b["target"], b["status"]) for b in list_backups(new, "diary") if b["cause"] == "schedule"]
     assert scheduled == [("found", "succeeded")] * 2, "retention spares the other node's backup"
+
+
+def test_application_returns_on_kubernetes(
+    old: NodeProcess, target: Path, kube: KubernetesCluster, tmp_path: Path
+) -> None:
+    source = repository(tmp_path / "wiki", iarnet_DOT_yaml=STATELESS + "    volumes: {data: /data}\n")
+    old.ok("deploy", source.url, "--set", "files.placement.provider=local-docker")
+    run_script(old, "wiki", "echo saved > /data/note")
+    backup = back_up(old, "wiki", "--target", "nas")
+    for image in ("busybox:stable", HELPER_IMAGE):
+        kube.push_image(image)
+    with run_cluster_node(tmp_path / "node", kube) as node:
+        add_target(node, "nas", target)
+        node.ok("backups", "restore", backup)
+        assert run_script(node, "wiki", "cat /data/note") == "saved"
+        assert list_objects(kube, node, "wiki", "pvc")
 
 
 def test_uploaded_code_is_restored_into_the_store(old: NodeProcess, new: NodeProcess, tmp_path: Path) -> None:
