@@ -51,7 +51,9 @@ def wait_for_words(members: Members, number: int, words: str) -> None:
     until(lambda: members.try_sql(number, READ) == words, f"member {number} has {words!r}", 120)
 
 
+@pytest.mark.release
 def test_generated_dockerfile_installs_a_working_member() -> None:
+    """Install the packages from Debian's mirror. The image of the other tests already has them."""
     with create_members(build_member_image("postgres:15", "iarnet-tests/member-from-apt")) as members:
         members.start(1, 2)
         until(lambda: "Unreachable: member-3." in members.read_status(1).reason, "the members wait for the third")
@@ -254,13 +256,9 @@ def test_member_that_fell_too_far_behind_is_cloned_again(members: Members) -> No
     assert "cannot catch up" in members.read_log(3, 1000)
 
 
-@pytest.mark.parametrize(
-    ("parameters", "message"),
-    [("no_such_parameter=1", "no_such_parameter"), ("wal_level=minimal", "conflicts with replication")],
-)
-def test_invalid_parameter_ends_the_member(members: Members, parameters: str, message: str) -> None:
-    members.env["POSTGRES_PARAMETERS"] = parameters
+def test_invalid_parameter_ends_the_member(members: Members) -> None:
+    members.env["POSTGRES_PARAMETERS"] = "no_such_parameter=1"
     members.start(1)
 
     assert run_docker("wait", f"{members.owner}-1").stdout.strip() == b"1"
-    assert message in members.read_log(1)
+    assert "no_such_parameter" in members.read_log(1)

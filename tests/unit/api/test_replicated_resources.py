@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 from datetime import datetime, timedelta
-from typing import Any
+from typing import Any, cast
 
 import httpx
 import pytest
@@ -14,12 +14,13 @@ from iarnet.apps.recreation.resources import create_resource_like
 from iarnet.cli.replication import summarize_members
 from iarnet.data.backups.restore_plan import describe_fewer_replicas
 from iarnet.data.backups.restorer import Restorer
+from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.data.resources.replication_monitor import ReplicationMonitor
 from iarnet.errors import InstanceFailed, ProviderUnavailable
 from iarnet.models.app import Revision
 from iarnet.models.backup import Backup, ResourceOrigin, Restore
-from iarnet.models.component import Component, Port, PortBackends, QuorumMember
+from iarnet.models.component import Component, Port, PortBackends, QuorumMember, Volume
 from iarnet.models.host import HostInfo, HostUsage
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.replication import MemberStatus, ReplicationStatus
@@ -99,7 +100,15 @@ async def database(shop: ApiContext, monkeypatch: pytest.MonkeyPatch) -> Databas
     )
     for name in MEMBERS:
         spec = InstanceSpec(
-            name=name, app="main", component=name, owner="here", revision=1, replica=0, epoch=0, **shared
+            name=name,
+            app="main",
+            component=name,
+            owner="here",
+            revision=1,
+            replica=0,
+            epoch=0,
+            volumes=(Volume(name="data", path="/data"),),
+            **shared,
         )
         await store.instances.record_intent(spec, "memory")
         await store.instances.record(await provider.deploy(spec))
@@ -225,6 +234,45 @@ async def test_restored_data_that_a_member_serves_is_no_reason_for_a_rollback(da
     database.down = {*MEMBERS}
     with pytest.raises(InstanceFailed, match="have not formed a cluster"):
         await Restorer(**dependencies).await_members(restore)
+
+
+@pytest.mark.parametrize(
+    ("down", "dumped", "has_warning"),
+    [({"member-1"}, "member-3", False), ({"member-1", "member-3"}, "member-2", True)],
+    ids=["replica-lost", "majority-lost"],
+)
+async def test_a_backup_dumps_the_primary_or_warns(
+    database: Database, down: set[str], dumped: str, has_warning: bool
+) -> None:
+    context = database.context
+    requested = Backup(
+        id="0" * 12,
+        app="main",
+        project="default",
+        target="local",
+        actor="ada",
+        run_id="run",
+        created_at=context.clock(),
+    )
+    backup = await context.store.backups.add(requested)
+    writer = BackupWriter(
+        context.store,
+        context.providers,
+        helpers=cast(Any, None),
+        targets=cast(Any, None),
+        catalog=context.resource_catalog,
+        node=context.node,
+        secrets=context.secrets,
+    )
+    database.primary = "member-3"
+    database.down = down
+
+    # `save_dump`, which calls this, would need restic.
+    selected = await writer._select_member(backup)
+
+    notes = (await context.store.backups.get(backup.id)).notes
+    assert selected.instance.component == dumped
+    assert any("may lack the latest writes" in note for note in notes) == has_warning
 
 
 async def test_a_backup_is_recovered_on_too_few_machines(database: Database) -> None:

@@ -12,7 +12,7 @@ from iarnet.data.resource_types.builtin.iarnet_member.membership import (
     list_abandoned_members,
 )
 from iarnet.data.resource_types.builtin.iarnet_member.report import Report
-from iarnet.data.resource_types.builtin.iarnet_member.settings import MemberError
+from iarnet.data.resource_types.builtin.iarnet_member.settings import MemberError, Settings
 from iarnet.data.resource_types.builtin.iarnet_member.status import Survey, build_status, explain_needed_member
 from iarnet.models.replication import ReplicationStatus
 
@@ -137,3 +137,33 @@ def test_status_shows_the_lag_of_a_replica_that_does_not_stream() -> None:
         ("replica", 0, True, True),
         ("replica", 10, False, False),
     ]
+
+
+def test_status_without_a_quorum_names_the_silent_members() -> None:
+    status = ReplicationStatus.model_validate(build_status(survey(c=None)))
+
+    assert not status.has_quorum
+    assert not status.accepts_writes
+    assert "Unreachable: c." in status.reason
+
+
+@pytest.mark.parametrize(
+    ("parameters", "message"),
+    [
+        ("wal_level=minimal", "conflicts with replication"),
+        ("work_mem=7MB synchronous_standby_names=", "conflicts with replication"),
+        ("max_wal_senders=9", "at least 10"),
+        ("max_connections=many", "must be a number"),
+    ],
+)
+def test_parameter_that_would_break_replication_is_refused(parameters: str, message: str) -> None:
+    environment = {
+        "IARNET_MEMBER": "a",
+        "IARNET_MEMBERS": ",".join(NAMES),
+        "IARNET_CLUSTER_PASSWORD": "ClusterPassword1",
+        "PGDATA": "/data",
+        "POSTGRES_PARAMETERS": parameters,
+    }
+
+    with pytest.raises(MemberError, match=message):
+        Settings.from_environment(environment)
