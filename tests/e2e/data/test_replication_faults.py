@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from itertools import cycle, islice
 from pathlib import Path
 from uuid import uuid4
 
@@ -20,7 +19,6 @@ from tools.cluster.hosts import ClusterError
 
 pytestmark = pytest.mark.timeout(5400)
 
-FAULTS = 30
 # The name of a WAL file starts with its timeline, which every promotion increments.
 INSERT = "INSERT INTO writes VALUES ($1) RETURNING left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 # asyncpg raises the last one if the server announces its shutdown between two statements.
@@ -60,18 +58,61 @@ class Trial:
         until(have_resumed, f"{' or '.join(names)} acknowledges writes", 180)
 
 
+Fault = Callable[[Trial, ClusterNode], None]
+"""Injects a fault, given the primary's host, and ends it."""
+
+
+def list_distinct_faults() -> list[Fault]:
+    """Return the faults that no other test injects.
+
+    The journey `test_database_host_dies.py` powers off the primary. `test_replicated_postgres.py` pauses it, kills
+    both replicas, and checks that no write is accepted without a quorum.
+    """
+    return [
+        kill_primary_container,
+        isolate_primary,
+        kill_patroni,
+        kill_primary_server,
+        cut_one_direction,
+        isolate_replica,
+    ]
+
+
+def list_repeated_faults() -> list[Fault]:
+    """Return three rounds of all ten faults. docs/benchmarks.md reports their result."""
+    one_round: list[Fault] = [
+        kill_primary_container,
+        isolate_primary,
+        kill_patroni,
+        power_off_primary,
+        kill_primary_server,
+        split_all_hosts,
+        kill_replica_containers,
+        freeze_primary,
+        cut_one_direction,
+        isolate_replica,
+    ]
+    return one_round * 3
+
+
+@pytest.mark.parametrize(
+    "list_faults",
+    [
+        pytest.param(list_distinct_faults, id="distinct"),
+        pytest.param(list_repeated_faults, id="repeated", marks=pytest.mark.release),
+    ],
+)
 def test_no_acknowledged_row_is_lost_and_one_member_writes_at_a_time(
-    tmp_path: Path, docker_url: str, record_property: Callable[[str, object], None]
+    list_faults: Callable[[], list[Fault]],
+    tmp_path: Path,
+    docker_url: str,
+    record_property: Callable[[str, object], None],
 ) -> None:
-    faults = (
-        *(kill_primary_container, isolate_primary, kill_patroni, power_off_primary, kill_primary_server),
-        *(split_all_hosts, kill_replica_containers, freeze_primary, cut_one_direction, isolate_replica),
-    )
     with create_cluster(tmp_path / "nodes") as cluster, open_shop(cluster, tmp_path) as shop:
         query(shop, "CREATE TABLE writes (id text)")
         with shop.keep_ordering(every_s=0.5), keep_writing(shop.nodes) as writes:
             trial = Trial(shop, writes)
-            for number, fault in enumerate(islice(cycle(faults), FAULTS), 1):
+            for number, fault in enumerate(list_faults(), 1):
                 primary = shop.wait_until_replicated()
                 trial.wait_for_writes(shop.nodes)
                 shop.wait_for_orders(*shop.nodes)
