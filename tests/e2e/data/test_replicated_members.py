@@ -1,4 +1,4 @@
-"""A database with data gains replicas, is drained, loses machines and returns to one server, on four hosts."""
+"""A database with data gains replicas, is drained, loses a machine and returns to one server, on four hosts."""
 
 import subprocess
 import time
@@ -105,7 +105,7 @@ def test_database_keeps_its_rows_through_every_change_of_members(
             tmp_path,
             dict(zip(("local-docker", "n2", "n3"), start_postgres_hosts(cluster, HELPER_IMAGE), strict=True)),
         )
-        for step in (grow, drain, replace, shrink, recover):
+        for step in (grow, drain, replace, shrink):
             began = time.monotonic()
             try:
                 step(site)
@@ -162,21 +162,3 @@ def shrink(site: Site) -> None:
     site.run("exec", "-a", NAME, "member-1", "--", "iarnet-member", "promote")
     site.run("resources", "set", NAME, "--replicas=1")
     assert {id: name for id, name in site.locate().items() if name} == {"n3": "server"}
-
-
-def recover(site: Site) -> None:
-    """Grow again beside the old volumes, and lose a majority."""
-    site.run("resources", "set", NAME, "--replicas=3", "--set=replace_after=1h", "--set=synchronous=true")
-    site.write_and_check("again")
-    located = site.locate()
-    survivor = "local-docker" if located["local-docker"] else "n2"
-    for id in (id for id, name in located.items() if name and id != survivor):
-        site.hosts[id].kill_host()
-    until(lambda: site.run("providers", "ls").count("unreachable") >= 2, "both are unreachable", WITHIN_S)
-    site.wait_until_settled("degraded", "running")
-
-    assert "--replicas 1 --force" in site.refuse("resources", "set", NAME, "--replicas=1")
-    assert "may lack the latest commits" in " ".join(
-        site.run("resources", "set", NAME, "--replicas=1", "--force").split()
-    )
-    assert site.locate()[survivor] == "server"

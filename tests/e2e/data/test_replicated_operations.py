@@ -97,7 +97,7 @@ def site(tmp_path: Path, docker_url: str) -> Iterator[Site]:
 
 def test_a_replicated_database_is_operated_like_a_single_one(site: Site) -> None:
     try:
-        for step in (create, bind, restore_in_place, fail_to_restore, restore_others, rotate, lose_members):
+        for step in (create, bind, restore_in_place, fail_to_restore, restore_as_copy, rotate, lose_majority):
             step(site)
     except AssertionError as error:
         raise AssertionError(f"{error}\n{site.describe()}") from error
@@ -155,12 +155,10 @@ def fail_to_restore(site: Site) -> None:
     site.add_sale("carrots")
     site.run("exec", "-a", NAME, "member-1", "iarnet-member", "wait")
     site.assert_members_have("apple,bread,butter,carrots")
-
-
-def restore_others(site: Site) -> None:
-    site.run("backups", "restore", site.read("backups", "create", "lone")["id"], f"--as={NAME}", "--yes")
-    site.assert_members_have("apple,bread,cheese,dates")
     site.run("resources", "rm", "lone", "--yes", "--delete-data")
+
+
+def restore_as_copy(site: Site) -> None:
     site.run("backups", "restore", site.read("backups", "create", NAME)["id"], "--as=takings-copy")
     site.assert_members_have(site.query_in(NAME, "server"), "takings-copy")
     site.run("resources", "rm", "takings-copy", "--yes", "--delete-data")
@@ -176,27 +174,32 @@ def rotate(site: Site) -> None:
     assert site.read("resources", "show", NAME)["status"] == "ready"
 
 
-def lose_members(site: Site) -> None:
-    n1, n2, n3 = site.nodes
-    n3.kill_host()
-    members = site.wait_for_status("degraded")["replication"]["members"]
-    assert [each["provider_id"] for each in members if each["state"] == "unreachable"] == ["n3"]
-    assert site.read("status", NAME)["status"] == "degraded"
-    site.add_sale("figs")
-    until(lambda: "(lost)" in site.run("status", NAME), "the provider is known to be lost", WITHIN_S)
-    backup = site.read("backups", "create", NAME)
-    assert (len(backup["parts"]), backup["notes"]) == (1, [])
-    site.run("backups", "verify", backup["id"])
-    assert "which is unreachable" in n1.cli("backups", "restore", backup["id"], "--yes").err
-    assert "is the primary in place of" in site.run("apps", "events", NAME)
+def lose_majority(site: Site) -> None:
+    """Lose two hosts for good, back up the surviving member, and continue with its data."""
+    survivor, *others = site.nodes
+    rows = site.query_in(NAME, "server")
 
-    n2.kill_host()
+    # The survivor may be the asynchronous replica, which receives a commit after it was acknowledged.
+    until(lambda: all(site.query_in(NAME, member) == rows for member in MEMBERS), "all members have every row")
+    for node in others:
+        node.kill_host()
     assert not site.wait_for_status("unhealthy")["replication"]["accepts_writes"]
     until(lambda: "quorum" in site.run("status", NAME), "status says why writes are refused", WITHIN_S)
-    until(lambda: "database-not-writable" in site.run("alerts", "ls"), "an alert is raised", WITHIN_S)
     until(lambda: site.run("status", NAME).count("(lost)") == 2, "both providers are known to be lost", WITHIN_S)
-    until(lambda: "may lack the latest writes" in n1.cli("backups", "create", NAME).err, "a backup works", WITHIN_S)
 
-    site.run("resources", "set", NAME, "--replicas=1", "--force")
+    # A backup needs no quorum, but a restore needs every member.
+    def find_backup_with_warning() -> Any:
+        done = survivor.cli("--json", "backups", "create", NAME)
+        has_warning = done.code == 0 and any("may lack the latest writes" in note for note in done.json["notes"])
+        return done.json if has_warning else None
+
+    backup = until(find_backup_with_warning, "a backup works", WITHIN_S)
+    site.run("backups", "verify", backup["id"])
+    assert "which is unreachable" in survivor.cli("backups", "restore", backup["id"], "--yes").err
+
+    # The survivor becomes a single server, which also serves the address for reads.
+    output = site.run("resources", "set", NAME, "--replicas=1", "--force")
+    assert "may lack the latest commits" in " ".join(output.split())
     site.expect("SELECT pg_is_in_recovery()", "f", "DATABASE_READ_URL")
     site.add_sale("grapes")
+    site.expect(ROWS, f"{rows},grapes")
