@@ -81,6 +81,7 @@ class ChangeStarter:
         policy = WorkflowIDConflictPolicy.FAIL
         while True:
             try:
+                # Starts a change: this is the one place where a client does so, after the checks above.
                 handle = await self.client.start_workflow(
                     kind,
                     request,

@@ -122,12 +122,14 @@ BACKUP_OPTIONS = _options(86400, _MAX_CRASHES)
 OPEN_TARGET_OPTIONS = _options(900, 2)
 # A certificate authority may take minutes to validate.
 ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)
-# Watches retry indefinitely until a worker is available.
+# No timeout: a watch retries until a worker is available.
 WATCH_OPTIONS = _options(10, 0, heartbeat=False, schedule_to_start_s=None)
+# No timeout: it runs for as long as the provider exists, and heartbeats show that it is alive.
 # Every node restart counts as an attempt, so the backoff must stay short.
 FOLLOW_PROVIDER_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=0.5)
+# No timeout: it runs for as long as the node exists, and heartbeats show that it is alive.
 FOLLOW_PEERS_OPTIONS = FOLLOW_PROVIDER_OPTIONS
-# The activity enforces the task's own timeout, and waits for as long as its provider or node is down.
+# No timeout: the activity enforces the task's own, and waits for as long as its provider or node is down.
 RUN_TASK_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=2)
 
 

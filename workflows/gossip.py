@@ -40,6 +40,7 @@ class Gossip:
             **FOLLOW_PEERS_OPTIONS,
         )
         while True:
+            # No timeout: the workflow waits for changes for as long as its node exists.
             await workflow.wait_condition(lambda: bool(self._inbox) or follower.done())
             if follower.done():
                 await follower  # it can only fail; a workflow without a feed must not appear healthy
@@ -47,6 +48,7 @@ class Gossip:
             if workflow.info().is_continue_as_new_suggested():
                 break
         follower.cancel()
+        # No timeout: the activity ends at its next heartbeat, or when that is overdue.
         await workflow.wait([follower])
         # Batches that are still in the inbox lie after the cursor, so the next run reads them from the feed again.
         workflow.continue_as_new(self._state)

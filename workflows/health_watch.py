@@ -125,6 +125,7 @@ class HealthWatch:
     async def _watch(self) -> None:
         while not self._ended:
             workflow.set_current_details(self._render_details())
+            # No timeout: a watch waits for work for as long as its application exists.
             await workflow.wait_condition(self._has_work)
             self._start_ready_tasks()
             if self._can_continue_as_new():
@@ -202,6 +203,7 @@ class HealthWatch:
     async def _cancel_tasks(self) -> None:
         for task in list(self._tasks.values()):
             task.cancel()
+        # No timeout: it waits only for the cancelled tasks and the running handlers.
         await workflow.wait_condition(lambda: not self._tasks and workflow.all_handlers_finished())
 
     async def _handle_platform_report(self, event: ProviderEvent) -> None:

@@ -38,11 +38,13 @@ class ProviderWatch:
             **FOLLOW_PROVIDER_OPTIONS,
         )
         while self._should_follow() and not workflow.info().is_continue_as_new_suggested():
+            # No timeout: a watch waits for work for as long as its provider exists.
             await workflow.wait_condition(lambda: bool(self._inbox) or not self._should_follow() or follower.done())
             await self._drain_inbox()
             if follower.done() and self._should_follow():
                 await follower  # it can only fail; a watch without events must not appear healthy
         follower.cancel()
+        # No timeout: the activity ends at its next heartbeat, or when that is overdue.
         await workflow.wait([follower])
         await self._drain_inbox()
         if not self._ended:

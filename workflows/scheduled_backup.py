@@ -62,6 +62,7 @@ class ScheduledBackup:
         """Run a workflow as soon as the application's lock is free. Return why it failed, or None."""
         for _ in range(_LOCK_ATTEMPTS):
             try:
+                # Starts a change: a workflow has no client, so it cannot use `ChangeStarter`.
                 await workflow.execute_child_workflow(
                     name,
                     request,

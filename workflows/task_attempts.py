@@ -76,6 +76,7 @@ class TaskAttempts:
     async def _wait_for_assignment(self) -> None:
         """Wait until a node has to run the next step, and meanwhile build the image if the row has a source."""
         while True:
+            # No timeout: a task waits in the queue until it starts or is stopped.
             await workflow.wait_condition(lambda: bool(self._node or self._build))
             build, self._build = self._build, None
             if build is None:

@@ -40,6 +40,7 @@ class TransferFiles:
             await execute_on_node(queue, start, helper, summary=f"mount {request.key}", options=DEPLOY_OPTIONS)
         except FailureError:
             self._is_ready = False
+            # No timeout: the update handlers return as soon as the start has failed.
             await workflow.wait_condition(workflow.all_handlers_finished)
             raise
         self._is_ready = True
@@ -53,6 +54,7 @@ class TransferFiles:
     @workflow.update
     async def wait_until_ready(self) -> bool:
         """Return True once the helper runs, or False if the run is failing."""
+        # No timeout: the activity that starts the helper has one.
         await workflow.wait_condition(lambda: self._is_ready is not None)
         return bool(self._is_ready)
 

@@ -114,6 +114,7 @@ class _Relay:
 
     async def _forward(self, client: Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError):
+            # No timeout: it connects to this process, whose gRPC server closes idle connections.
             responses, requests = await asyncio.open_connection(_LOOPBACK, self._port)
             self.clients[f"ipv4:{_LOOPBACK}:{requests.get_extra_info('sockname')[1]}"] = client
             try:

@@ -1,5 +1,7 @@
 """HTTP client for a node's API."""
 
+# Untyped data: this module reads headers, and the errors of a server that may not be a node.
+
 import json
 import re
 import ssl

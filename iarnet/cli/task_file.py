@@ -1,5 +1,7 @@
 """Task files and template files: task specs in YAML, with quantities such as `512Mi` and `10m`."""
 
+# Untyped data: this module reads the user's YAML files.
+
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from difflib import get_close_matches

@@ -28,12 +28,15 @@ class SourceOptions:
 
     def apply(self, session: CliSession, spec: SpecFields, output: Path | None = None) -> SpecFields:
         """Return a spec in which a directory or a Git URL has moved from `image` to `source`. See `read_source`."""
+        # Optional key: a spec has only the fields that the user set.
         image = spec.get("image") or ""
         is_source = image.startswith((".", "/", "~")) or os.path.isabs(image) or is_git_url(image)
+        # Optional key: the default type is `container`.
         if is_source and spec.get("type", "container") == "container":
             return spec | {"image": "", "source": self.read_source(session, image, session.cwd, output)}
         if not (given := {name: value for name, value in vars(self).items() if value}):
             return spec
+        # Optional key: a spec with an image has no source.
         if not spec.get("source"):
             hint = "Name a Git URL in place of the image, or omit the option."
             raise InvalidInput(f"--{min(given)} applies only to a source.", where=f"--{min(given)}", hint=hint)

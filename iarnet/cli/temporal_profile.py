@@ -3,6 +3,8 @@
 The file is written directly, because `temporal config set` would show the key in the process list.
 """
 
+# Untyped data: this module reads the Temporal CLI's configuration file.
+
 import json
 import os
 import sys

@@ -19,6 +19,7 @@ async def probe_grpc(check: HealthCheck, host: str, port: int) -> ProbeResult:
     target = f"grpc {address}" + (f" {check.service}" if check.service else "")
     # Use a new connection, as a new client would, and ignore this machine's proxy settings.
     options = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0))
+    # No timeout: the call below has the health check's `timeout_s`.
     async with grpc.aio.insecure_channel(address, options=options) as channel:
         request = HealthCheckRequest(service=check.service or "")
         try:

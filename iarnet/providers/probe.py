@@ -15,6 +15,7 @@ Dialer = Callable[[str, int], AbstractAsyncContextManager[StreamPair]]
 @asynccontextmanager
 async def dial_tcp(host: str, port: int) -> AsyncIterator[StreamPair]:
     """Open a plain TCP connection and close it on exit."""
+    # No timeout: the caller applies the health check's `timeout_s`.
     reader, writer = await asyncio.open_connection(host, port)
     try:
         yield reader, writer

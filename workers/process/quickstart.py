@@ -200,6 +200,7 @@ class Quickstart:
         return response.json()
 
     def _run_cli(self, *args: str) -> int:
+        # No timeout: the user watches the command, and can interrupt it.
         return subprocess.run([IARNET_EXECUTABLE, *args], env=self._environment(), check=False).returncode
 
     def _environment(self) -> dict[str, str]:
@@ -242,6 +243,7 @@ def _clear_worktree(directory: Path) -> None:
 
 
 def _git(repository: Path, *args: str) -> str:
+    # No timeout: Git works only on the local disk, and the user can interrupt it.
     return subprocess.run(["git", *args], cwd=repository, check=True, capture_output=True, text=True).stdout
 
 

@@ -48,6 +48,7 @@ async def execute_planned(kind: str, app: str, plan: Callable[[], Awaitable[Any]
     deadline, delay_s = workflow.now() + _LOCK_TIMEOUT, _FIRST_RETRY_DELAY_S
     while (request := await plan()) is not None:
         try:
+            # Starts a change: a workflow has no client, so it cannot use `ChangeStarter`.
             result: R = await workflow.execute_child_workflow(
                 kind,
                 request,

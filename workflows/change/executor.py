@@ -147,6 +147,7 @@ class PlanExecutor:
         An operation that the batch started is completed even if another one has failed.
         """
         if batch := self._batches.get(operation.id):
+            # No timeout: the batch has one.
             await workflow.wait([batch])
         state = self._states.get(operation.id)
         if not (state == "started" if state else await self._await_dependencies(operation.after)):
@@ -161,9 +162,9 @@ class PlanExecutor:
             self._mark_finished(operation)
 
     async def _await_dependencies(self, after: Sequence[str]) -> bool:
-        # No timeout is needed, because every dependency has one. `wait_condition` is avoided because it would
-        # evaluate the condition of every waiting operation after each event.
+        # `wait_condition` would evaluate the condition of every waiting operation after each event.
         if dependencies := [self._tasks[id] for id in dict.fromkeys(after) if id in self._tasks]:
+            # No timeout: every dependency has one.
             await workflow.wait(dependencies)
         stopped = self._failure is not None and not self._rolling_back
         return not stopped and all(self._states.get(id) == "done" for id in after)

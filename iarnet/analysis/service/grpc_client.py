@@ -91,6 +91,7 @@ class ExternalAnalyzer:
         if self.tls:
             channel = grpc.aio.secure_channel(self.address, grpc.ssl_channel_credentials(root_certificates), options)
         else:
+            # No timeout: the call below has `analysis.timeout_s`.
             channel = grpc.aio.insecure_channel(self.address, options)
         metadata = [("authorization", f"Bearer {_decode_token(token)}")] if token else []
         async with channel:

@@ -64,6 +64,7 @@ async def visit_site(transport: httpx.AsyncBaseTransport, url: str, *, sign_in_p
 
     `sign_in_path` is requested if the first page is HTML, but neither is nor links to a sign-in page.
     """
+    # No timeout: the transport sets the timeouts.
     async with httpx.AsyncClient(transport=transport, headers=_HEADERS, trust_env=False) as client:
         home = await _fetch(client, httpx.URL(url).join("/"), "page")
         pages, links = [home], await asyncio.to_thread(_parse_links, home)

@@ -136,9 +136,12 @@ def _run_analyzer(tree: SourceTree, variables: VariableFields) -> Analysis:
     from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
     from iarnet.analysis.engine import analyze as analyze_tree
 
+    # Optional key: the user may have passed no secrets.
     secret = variables.get("secret_env", {})
     references = create_placeholder_references(name for name, value in secret.items() if value)
+    # Optional key: the user may have passed no variables.
     values = variables.get("env", {}) | dict.fromkeys(secret, "") | references
+    # Optional key: the user may have named no Compose files.
     return analyze_tree(tree, ECOSYSTEMS, variables=with_compose_files(values, variables.get("compose_files", ())))
 
 

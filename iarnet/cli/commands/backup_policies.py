@@ -139,6 +139,7 @@ def remove_schedule(
 def _save_schedule(
     session: CliSession, name: str, *, node: bool, given: dict[str, object], kept: dict[str, object]
 ) -> None:
+    # Optional key: `given` has only the options that the user passed.
     target = str(given.get("target", ""))
     if node == bool(name) or (node and not target):
         hint = "Pass -a APP, or --node --target TARGET."

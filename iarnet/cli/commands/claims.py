@@ -198,6 +198,7 @@ def start_claim(
 
     Waits until the container runs. Its TTL and its idle time begin again.
     """
+    # Optional key: `resources` is absent without --storage.
     session, changes = get_session(ctx), parse_quantity_options(storage=storage).get("resources", {})
     while _fetch_claim(session, claim_id).status.phase == "Stopping":
         time.sleep(_POLL_S)

@@ -99,6 +99,7 @@ def import_variables(
 
 
 def _describe_scope(variable: schemas.Variable) -> str:
+    # Optional key: the node omits `inherited` if it is false.
     return f"{variable['component'] or '(application)'}{', inherited' if variable.get('inherited') else ''}"
 
 

@@ -82,6 +82,7 @@ def install_node(
             session.output.print_note(f"==> {re.split(', |: ', text)[0]}")
 
     reports = server.run("install", plan.files, show_step)
+    # Optional key: `options` has only the settings that the user passed.
     if plan.settings.link_host not in (server.host, options.get("public_host")):
         _require_own_context(session, plan.settings, reports)
     name, client = _sign_in(session, plan.settings, reports, selects=not join)

@@ -102,6 +102,7 @@ def _parse_options(current: Settings, options: list[str] | None) -> dict[str, ob
     if other := next((key for key in flags if not key.startswith("temporal.")), None):
         hint = "Pass only temporal.* keys, and set others in the configuration file."
         raise InvalidInput(f"A migration does not change `{other}`.", where="--option", hint=hint)
+    # Optional key: `flags` has only the settings that the user passed.
     if flags and not flags.get("temporal.address"):
         hint = "Add `-o temporal.address=HOST:PORT`."
         raise InvalidInput("The options name no Temporal server.", where="--option", hint=hint)

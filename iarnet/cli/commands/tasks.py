@@ -129,6 +129,7 @@ def submit_tasks(
     session = get_session(ctx)
     with reserve_exit_codes(session):
         specs = read_task_file(session, file, None if detach else output)
+        # Optional key: a task file may omit `outputs`.
         if output is not None and not any(spec.get("outputs") for spec in specs):
             raise InvalidInput("No task keeps outputs.", where="--output", hint="Set `outputs: true` on a task.")
         directory = prepare_output(session, output, detach=detach)

@@ -220,6 +220,7 @@ def _format_provider(provider: _Provider) -> tuple[object, ...]:
 
 
 def _format_workload(workload: _Workload) -> tuple[str, ...]:
+    # Optional key: only the workload of a task has a `task_id`.
     name, task_id = workload["name"], workload.get("task_id")
     return (
         name if task_id in (None, name) else f"{name} ({task_id})",

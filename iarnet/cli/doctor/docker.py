@@ -1,5 +1,7 @@
 """Docker engine checks. They use the engine's socket directly, to report exactly why it is unreachable."""
 
+# Untyped data: this module reads responses of the Docker Engine API.
+
 import asyncio
 import os
 import re

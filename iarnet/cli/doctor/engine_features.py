@@ -1,5 +1,7 @@
 """Checks of what an engine cannot do for a node, because of its kind or of a missing image."""
 
+# Untyped data: this module reads responses of the Docker Engine API.
+
 import os
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,5 +1,7 @@
 """Checks that the firewall lets containers connect to the host, where the gateway listens."""
 
+# Untyped data: this module reads responses of the Docker Engine API.
+
 import json
 import os
 import socket

@@ -129,6 +129,7 @@ def _merge_configuration(
         address = socket.gethostbyname(public_host)
         if not existing and address != facts["address"] and not is_loopback(address):
             defaults["network.advertise_addr"] = address
+    # Optional key: `options` has only the settings that the user passed.
     if domain := options.get("base_domain"):
         gateway = load_settings(given, {}, {"base_domain": ""}).settings.gateway
         defaults |= {} if gateway.is_internal_name(domain.lower().removesuffix(".")) else {"gateway.acme.agree": True}

@@ -52,6 +52,7 @@ def describe_node(facts: Mapping[str, str], destination: str) -> InstalledNode:
         raise NotFound(message, where=destination, hint=f"Check the host. {OTHER_INSTALLATIONS}")
     config = yaml.safe_load(decode_output(facts, "config")) or {}
     status, peers = (json.loads(decode_output(facts, name) or "{}") for name in ("network", "peers"))
+    # Optional key: a stopped node reports no status, and its configuration may omit any setting.
     return InstalledNode(
         name=status.get("name") or config.get("node_name") or destination,
         id=status.get("node_id", ""),

@@ -121,6 +121,7 @@ def _get_user(url: ResourceUrl) -> str:
 
 async def _shake_hands(url: ResourceUrl, address: str, handshake: _Handshake | None) -> bool:
     context = await asyncio.to_thread(_load_tls_context) if url.has_tls else None
+    # No timeout: the caller limits the whole handshake.
     reader, writer = await asyncio.open_connection(
         address, url.port, ssl=context, server_hostname=url.host if context else None
     )

@@ -59,6 +59,7 @@ async def open_channel(
     """
     target = _format_target(await resolve_peer_address(address, allow_loopback=allow_loopback))
     if identity is None:
+        # No timeout: calls and handshakes use `gossip.timeout_s`.
         return grpc.aio.insecure_channel(target, (*_CLIENT_OPTIONS, ("grpc.default_authority", address)))
     credentials = grpc.ssl_channel_credentials(identity.authority, identity.key, identity.certificate)
     options = (*_CLIENT_OPTIONS, ("grpc.ssl_target_name_override", PEER_SERVER_NAME))

@@ -176,6 +176,7 @@ class Relay:
     async def _accept_through(self, relay: Member, token: bytes) -> None:
         try:
             async with self._client.open_stream(relay.id, _ACCEPT, token) as stream:
+                # No timeout: it connects to a socket of this process.
                 await _join_socket(stream, *await asyncio.open_connection(_LOOPBACK, await self._start_server()))
         except (IarnetError, OSError) as error:
             log.debug("accepting a relayed connection failed", relay=relay.name, reason=str(error))

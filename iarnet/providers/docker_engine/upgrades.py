@@ -40,7 +40,9 @@ async def open_upgraded_connection(
 
 async def _connect(connection: DockerEngineConnection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     if path := await asyncio.to_thread(connection.socket_path):
+        # No timeout: the caller sets one.
         return await asyncio.open_unix_connection(path)
+    # No timeout: the caller sets one.
     reader, writer = await asyncio.open_connection(connection.host, connection.port)
     for option in KEEPALIVE_OPTIONS:
         writer.get_extra_info("socket").setsockopt(*option)

@@ -4,28 +4,16 @@ import ast
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
+from tests.support.product_source import ROOT, Call, find_sources
 from tools.setup.client_types import write_stubs
 
-ROOT = Path(__file__).parents[3]
 CLI = ROOT / "iarnet/cli"
-# These read local files, the Docker Engine API, or the error of a server that may not be a node.
-OTHER_JSON = {"doctor", "client.py", "task_file.py", "temporal_profile.py"}
-OPTIONAL_KEYS = {
-    "install.py": {"public_host"},
-    "node_migration.py": {"temporal.address"},
-    "plan.py": {"base_domain"},
-    "upgrade_plan.py": {"database_url", "name", "node_id", "node_name", "peers"},
-    "analyze.py": {"compose_files", "env", "secret_env"},
-    "backup_policies.py": {"target"},
-    "claims.py": {"resources"},
-    "env.py": {"inherited"},
-    "task_sources.py": {"image", "source", "type"},
-    "tasks.py": {"outputs"},
-    "top.py": {"task_id"},
-}
+OPTIONAL_KEY = "# Optional key:"
+UNTYPED_DATA = "# Untyped data:"
 SAMPLE = """\
 from iarnet.cli.rest.routes import Routes
 client = Routes()
@@ -46,11 +34,17 @@ for event in client.follow("runs", "change.shop", "1", "events"):
 """
 
 
-def find_method_calls(*names: str) -> Iterator[tuple[Path, ast.Call]]:
-    for file in CLI.rglob("*.py"):
-        if OTHER_JSON.isdisjoint(file.relative_to(CLI).parts):
-            calls = (node for node in ast.walk(ast.parse(file.read_text())) if isinstance(node, ast.Call))
-            yield from ((file, call) for call in calls if getattr(call.func, "attr", "") in names)
+@pytest.fixture(scope="module")
+def request_and_get_calls() -> list[Call]:
+    """Return the CLI's calls of methods that have the name of a request, which includes `dict.get`."""
+    methods = "get|post|put|patch|delete|follow|upload|call_auth"
+    calls = []
+    for file in find_sources("iarnet/cli", matching=rf"\.({methods})\("):
+        for call in file.find_calls():
+            if isinstance(call.node.func, ast.Attribute) and re.fullmatch(methods, call.short_name):
+                calls.append(call)
+    assert len(calls) > 100
+    return calls
 
 
 def test_stubs_are_current_and_complete(tmp_path: Path) -> None:
@@ -70,15 +64,25 @@ def test_mypy_rejects_unknown_routes_and_fields(tmp_path: Path) -> None:
     assert set(re.findall(r":(\d+): error: .*\[([a-z-]+)\]\n", report)) == expected
 
 
-def test_no_path_is_unpacked() -> None:
-    calls = find_method_calls("get", "post", "put", "patch", "delete", "follow", "upload", "call_auth")
-    assert [ast.unparse(call) for _, call in calls if any(isinstance(each, ast.Starred) for each in call.args)] == []
+def test_no_path_is_unpacked(request_and_get_calls: list[Call]) -> None:
+    unpacking = []
+    for call in request_and_get_calls:
+        if any(isinstance(argument, ast.Starred) for argument in call.node.args):
+            unpacking.append(call.location)
+    assert not unpacking, f"mypy cannot check an unpacked path. Pass its segments one by one: {unpacking}"
 
 
-def test_only_optional_keys_are_read_with_get() -> None:
-    found: dict[str, set[object]] = {}
-    for file, call in find_method_calls("get"):
-        is_other = re.search(r"(client|connect\(\)|environ|params)\.get$", ast.unparse(call.func))
-        if call.args and isinstance(call.args[0], ast.Constant) and not is_other:
-            found.setdefault(file.name, set()).add(call.args[0].value)
-    assert found == OPTIONAL_KEYS, 'mypy accepts any key in `.get("key")`. Write `["key"]`.'
+def test_only_optional_keys_are_read_with_get(request_and_get_calls: list[Call]) -> None:
+    unexplained = []
+    for call in request_and_get_calls:
+        if call.short_name != "get" or f"\n{UNTYPED_DATA} " in call.file.text:
+            continue
+        has_literal_key = bool(call.node.args) and isinstance(call.node.args[0], ast.Constant)
+        reads_no_response = re.search(r"(client|connect\(\)|environ|params)\.get$", call.name)
+        if has_literal_key and not reads_no_response and not call.has_reason(OPTIONAL_KEY):
+            unexplained.append(call.location)
+
+    assert not unexplained, (
+        f'mypy accepts any key in `.get("key")`. Write `["key"]`, or `{OPTIONAL_KEY} REASON` directly above these '
+        f"lines: {unexplained}. A module that reads no typed response may have `{UNTYPED_DATA} REASON` at its top."
+    )

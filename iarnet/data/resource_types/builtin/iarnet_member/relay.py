@@ -37,6 +37,7 @@ class EtcdRelay:
 
     def _serve(self, client: socket.socket) -> None:
         self._clients.add(client)
+        # No timeout: it connects on loopback, and Patroni limits its own calls.
         with client, suppress(OSError), socket.create_connection((LOOPBACK, ETCD_CLIENT_PORT)) as server:
             responses = threading.Thread(target=self._copy, args=(server, client), daemon=True)
             responses.start()

@@ -147,6 +147,7 @@ class RemoteEnvoy:
             first = await channel.read()
             if not first:
                 return channel.stderr_tail or "the tunnel was closed by another process"
+            # No timeout: it connects to a socket of this process.
             reader, writer = await asyncio.open_unix_connection(self._paths.ads)
             writer.write(first)
             await _relay(channel, reader, writer)
