@@ -1,4 +1,8 @@
-"""The Docker engine that the tests use, and cleanup of what they leave on it."""
+"""The Docker engine that the tests use, and cleanup of what they leave on it.
+
+Tests share the engine, and their applications may have the same name. The names of a node's containers, networks and
+volumes include its owner, and `ScopedClient` does not list those of other tests.
+"""
 
 import fcntl
 import os
@@ -26,6 +30,39 @@ _CONCURRENCY = 4
 # A node appends a random suffix to its owner name, and another one for each borrower.
 _OWNERS = re.compile(r"\b(t(?:est-)?[0-9a-f]{8})(?:-[0-9a-f]{6})?(?:\.[0-9a-f]{16})?$")
 _LOCKS = Path(tempfile.gettempdir()) / f"iarnet-tests-{os.getuid()}"
+# The owners for which this process has an open `sweeping_client`.
+_current_owners: list[str] = []
+
+
+class ScopedClient(docker.APIClient):
+    """An SDK client whose lists leave out the containers, networks and volumes of other tests."""
+
+    def containers(self, *args: Any, **options: Any) -> list[dict[str, Any]]:
+        return _drop_foreign(super().containers(*args, **options))
+
+    def networks(self, *args: Any, **options: Any) -> list[dict[str, Any]]:
+        return _drop_foreign(super().networks(*args, **options))
+
+    def volumes(self, *args: Any, **options: Any) -> dict[str, Any]:
+        response = super().volumes(*args, **options)
+        return response | {"Volumes": _drop_foreign(response["Volumes"] or [])}
+
+
+def belongs_to_other_test(resource: dict[str, Any], label: str = OWNER_LABEL) -> bool:
+    """Return whether a label of a listed resource names an owner that another test has registered.
+
+    `sweeping_client` registers owners. The resources of an unknown owner stay visible, so that no leak is hidden.
+    """
+    labels = resource.get("Labels") or {}
+    match = _OWNERS.search(labels.get(label, ""))
+    if not match:
+        return False
+    owner = match[1]
+    return owner not in _current_owners and (_LOCKS / owner).exists()
+
+
+def _drop_foreign(resources: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    return [each for each in resources if not belongs_to_other_test(each)]
 
 
 def engine_url() -> str:
@@ -53,19 +90,24 @@ def _connect() -> str:
 
 @contextmanager
 def sweeping_client(url: str, owner: str) -> Iterator[docker.APIClient]:
-    """Yield a separate SDK client, and remove all of the owner's resources on exit."""
-    client = docker.APIClient(base_url=url, version="auto")
-    with _file_lock(owner, fcntl.LOCK_SH):
+    """Yield a `ScopedClient`, register the owner as this test's, and remove all of its resources on exit."""
+    with _file_lock(owner, fcntl.LOCK_SH), closing(ScopedClient(base_url=url, version="auto")) as client:
+        _current_owners.append(owner)
         try:
             yield client
         finally:
-            sweep(client, owner)
-            client.close()
+            try:
+                sweep(client, owner)
+            finally:
+                _current_owners.remove(owner)
 
 
 @contextmanager
 def exclusive_app_name(app: str) -> Iterator[str]:
-    """Lock an application name that is the same in every run, so that its builds can reuse the build cache."""
+    """Lock the name of an application that builds images, so that every run can use it and reuse the build cache.
+
+    Image names have no owner, and deleting an application removes all unused images with its name.
+    """
     with _file_lock(app, fcntl.LOCK_EX):
         yield app
 
@@ -105,9 +147,12 @@ def exec_output(client: docker.APIClient, container: str, *command: str) -> str:
 
 def prune_networks(client: docker.APIClient, app: str) -> None:
     """Prune an application's unused networks, retrying while another prune (`iarnet doctor`) is running."""
+    app_label = f"iarnet.app={app}"
+    networks = _drop_foreign(client.networks(filters={"label": app_label}))
+    [owner] = {each["Labels"][OWNER_LABEL] for each in networks}
     for _ in range(100):
         try:
-            client.prune_networks({"label": f"iarnet.app={app}"})  # type: ignore[no-untyped-call]
+            client.prune_networks({"label": [app_label, f"{OWNER_LABEL}={owner}"]})  # type: ignore[no-untyped-call]
             return
         except docker.errors.APIError as error:
             if error.status_code != 409:
