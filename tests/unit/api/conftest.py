@@ -1,8 +1,10 @@
 """Fixtures for the full API on a real store, with an unreachable Temporal address."""
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 
 import httpx
@@ -10,7 +12,7 @@ import pytest
 from fastapi import FastAPI
 from temporalio.client import Client
 
-from api.app import create_app
+from api.app import build_openapi, create_app
 from api.context import ApiContext
 from iarnet.config.network import NetworkSettings
 from iarnet.config.settings import Settings
@@ -97,10 +99,18 @@ async def list_refs(git: GitSource) -> RemoteRefs:
 
 @pytest.fixture
 async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
+    async with open_api_context(tmp_path) as context:
+        yield context
+
+
+@asynccontextmanager
+async def open_api_context(directory: Path) -> AsyncIterator[ApiContext]:
+    """Provide the context of an API whose store is the new file `store.db` in a directory."""
+
     def clock() -> datetime:
         return datetime.now(UTC)
 
-    store = await new_store(tmp_path / "store.db", clock)
+    store = await new_store(directory / "store.db", clock)
     context = ApiContext(
         store=store,
         audit=create_audit_log(store),
@@ -127,7 +137,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         gateway=RecordingGateway(store),
         allowed_hosts=("Node.example.com", ""),
     )
-    yield add_inference_services(add_task_service(context, tmp_path))
+    yield add_inference_services(add_task_service(context, directory))
     await store.aclose()
 
 
@@ -138,6 +148,14 @@ async def membership(api_context: ApiContext, tmp_path: Path) -> AsyncIterator[M
     settings = Settings(data_dir=tmp_path, node_name=api_context.node, network=network)
     async with open_membership(settings, api_context.clock, api_context.store.events) as opened:
         yield opened
+
+
+@pytest.fixture(scope="session", autouse=True)
+def shared_openapi_document() -> Iterator[None]:
+    """Build the OpenAPI document once for all apps, because it takes seconds. GraphQL needs it too."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("api.app.build_openapi", cache(build_openapi))
+        yield
 
 
 @pytest.fixture(scope="session")

@@ -13,7 +13,7 @@ import asyncio
 import json
 import re
 import sqlite3
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -23,7 +23,7 @@ from urllib.parse import urlencode
 import grpc
 import httpx
 import pytest
-from fastapi import FastAPI
+from fastapi import APIRouter, FastAPI
 from fastapi.routing import APIRoute, APIWebSocketRoute
 from mcp import Client
 from starlette.types import Message, Receive, Scope, Send
@@ -42,7 +42,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from tests.support.providers.registries import OfflineRegistryClient
 from tests.support.task_service import add_task_service
 from tests.support.users import add_user, bearer
-from tests.unit.api.conftest import BASE, TOKEN
+from tests.unit.api.conftest import BASE, TOKEN, open_api_context
 from tests.unit.api.graphql_calls import GRAPHQL_CALLS, call_graphql, map_root_fields
 from tests.unit.api.loopback_server import serve_on_loopback
 from tests.unit.api.two_projects import FOREIGN, MISSING, OVERRIDE, OWN, Names, create_project
@@ -153,6 +153,7 @@ PARAMETERS = {
     "template": f"{OWN}-template",
 }
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_ROW = re.compile(r"(?P<outcomes>[-Y?. ]+)(?P<name>\w.*) \[.*\]")
 
 
 class Operation(NamedTuple):
@@ -182,12 +183,12 @@ class Reply(NamedTuple):
     text: str
 
 
-def list_operations() -> Iterator[Operation]:
+def list_operations(routers: Iterable[APIRouter] = ROUTERS) -> Iterator[Operation]:
     def takes_selection(dependant: Any) -> bool:
         is_selection = any(each.alias == "project" for each in dependant.query_params)
         return is_selection or any(map(takes_selection, dependant.dependencies))
 
-    for route in (route for router in ROUTERS for route in router.routes):
+    for route in (route for router in routers for route in router.routes):
         assert isinstance(route, APIRoute | APIWebSocketRoute)
         actions = tuple(each.action for each in list_requirements(route))
         for method in route.methods or () if isinstance(route, APIRoute) else ["WS"]:
@@ -256,11 +257,22 @@ class Node:
         return Reply(reply.status, text)
 
 
-@pytest.fixture
-async def node(api_context: ApiContext, tmp_path: Path) -> AsyncIterator[Node]:
+@pytest.fixture(scope="module")
+def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("access-matrix")
+
+
+@pytest.fixture(scope="module")
+async def api_context(directory: Path) -> AsyncIterator[ApiContext]:
+    async with open_api_context(directory) as context:
+        yield context
+
+
+@pytest.fixture(scope="module")
+async def node(api_context: ApiContext, directory: Path) -> AsyncIterator[Node]:
     secrets = EncryptedSecretStore(api_context.store.secrets, b"k" * 32)
     context = add_task_service(
-        replace(api_context, secrets=secrets, registries=OfflineRegistryClient(secrets)), tmp_path
+        replace(api_context, secrets=secrets, registries=OfflineRegistryClient(secrets)), directory
     )
     app = create_app(context)
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url=BASE, headers=bearer(TOKEN)) as client:
@@ -270,7 +282,7 @@ async def node(api_context: ApiContext, tmp_path: Path) -> AsyncIterator[Node]:
         for role in ROLES:
             tokens[role] = await add_user(context, role, role, OWN)
             tokens[f"all-{role}"] = await add_user(context, f"all-{role}", role, None)
-        with closing(sqlite3.connect(tmp_path / "store.db", timeout=60)) as database:
+        with closing(sqlite3.connect(directory / "store.db", timeout=60)) as database:
             found = Node(app, client, database, names | {MISSING: Names(MISSING)}, tokens)
             database.execute("PRAGMA synchronous = OFF")
             database.backup(found.snapshot)
@@ -319,17 +331,19 @@ async def check_route(node: Node, operation: Operation, problems: list[str]) -> 
     return format_row(operation.name, operation.actions, outsiders, own, foreign, everywhere)
 
 
-async def check_graphql_fields(node: Node, route_rows: dict[Operation, str], problems: list[str]) -> list[str]:
+async def check_graphql_fields(node: Node, problems: list[str]) -> list[str]:
     """Return a row for each root field of the served schema. Its outcomes must be those of its route."""
     fields = await map_root_fields(node.client)
     assert fields.keys() == GRAPHQL_CALLS.keys(), "Every GraphQL root field needs an entry in GRAPHQL_CALLS."
-    by_name = {each.name: each for each in route_rows}
+    by_name = {each.name: each for each in list_operations()}
+    stored_rows = read_matrix()
     rows = []
     for name, route_name in sorted(fields.items()):
         route = by_name[route_name]
         row = await check_route(node, route._replace(method="GraphQL", path=name), problems)
-        if row.partition("GraphQL")[0] != route_rows[route].partition(route.name)[0]:
-            problems.append(f"The outcomes differ: {row}, and {route_rows[route]}")
+        route_row = stored_rows[route.name]
+        if parse_row(row)["outcomes"] != parse_row(route_row)["outcomes"]:
+            problems.append(f"The outcomes differ: {row}, and {route_row}")
         rows.append(row)
     return rows
 
@@ -411,19 +425,84 @@ async def check_mcp_tools(node: Node, problems: list[str]) -> list[str]:
     return rows
 
 
-async def test_outcomes_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
-    operations, problems = sorted(list_operations(), key=lambda each: (each.path, each.name)), list[str]()
-    assert {name for name in REQUESTS if not name.startswith("GraphQL")} <= {each.name for each in operations}
-    rows = [await check_route(node, operation, problems) for operation in operations]
-    rows += await check_graphql_fields(node, dict(zip(operations, rows, strict=True)), problems)
-    rows += await check_mcp_tools(node, problems)
-    matrix = HEADER + "".join(f"{row}\n" for row in (*rows, *await check_rpcs(node)))
-    if pytestconfig.getoption("update_access_matrix"):
-        MATRIX.write_text(matrix)
-    assert not problems, "\n".join(problem[:600] for problem in problems)
-    assert matrix.splitlines() == MATRIX.read_text().splitlines(), "See this module's docstring."
+def list_row_names() -> list[str]:
+    """Return the operations that the matrix must have, in its order."""
+    routes = sorted(list_operations(), key=lambda each: (each.path, each.name))
+    return [
+        *(each.name for each in routes),
+        *(f"GraphQL {name}" for name in sorted(GRAPHQL_CALLS)),
+        *(f"MCP {name}" for name in sorted(MCP_CALLS)),
+        *(f"RPC {name}" for name in sorted(PUBLIC_METHODS | REQUIRED_PERMISSIONS.keys())),
+    ]
 
-    # The searches for foreign names and for overrides prove something only if there is something to find.
+
+def parse_row(row: str) -> re.Match[str]:
+    parsed = _ROW.fullmatch(row)
+    assert parsed, f"Not a row of the matrix: {row}"
+    return parsed
+
+
+def read_matrix() -> dict[str, str]:
+    """Return the stored row of each operation."""
+    rows = MATRIX.read_text().splitlines()[HEADER.count("\n") :]
+    return {parse_row(row)["name"]: row for row in rows}
+
+
+def format_matrix(rows: dict[str, str]) -> str:
+    return HEADER + "".join(f"{rows[name]}\n" for name in list_row_names() if name in rows)
+
+
+def compare_with_matrix(rows: list[str], problems: list[str], config: pytest.Config) -> None:
+    """Fail if there are problems or the rows differ from the stored ones. On request, store them first."""
+    observed = {parse_row(row)["name"]: row for row in rows}
+    if config.getoption("update_access_matrix"):
+        MATRIX.write_text(format_matrix(read_matrix() | observed))
+
+    assert not problems, "\n".join(problem[:600] for problem in problems)
+    stored = read_matrix()
+    assert rows == [stored.get(name) for name in observed], "See this module's docstring."
+
+
+def name_router(router: APIRouter) -> str:
+    """Return the module of a router's first route, such as `apps`."""
+    route = router.routes[0]
+    assert isinstance(route, APIRoute | APIWebSocketRoute)
+    return route.endpoint.__module__.removeprefix("api.").removeprefix("routes.")
+
+
+@pytest.mark.parametrize("router", ROUTERS, ids=name_router)
+async def test_outcomes_match_the_matrix(node: Node, router: APIRouter, pytestconfig: pytest.Config) -> None:
+    problems: list[str] = []
+    rows = [await check_route(node, operation, problems) for operation in list_operations([router])]
+    compare_with_matrix(rows, problems, pytestconfig)
+
+
+async def test_graphql_fields_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
+    problems: list[str] = []
+    rows = await check_graphql_fields(node, problems)
+    compare_with_matrix(rows, problems, pytestconfig)
+
+
+async def test_mcp_tools_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
+    problems: list[str] = []
+    rows = await check_mcp_tools(node, problems)
+    compare_with_matrix(rows, problems, pytestconfig)
+
+
+async def test_rpcs_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
+    compare_with_matrix(await check_rpcs(node), [], pytestconfig)
+
+
+def test_matrix_has_one_row_for_each_operation() -> None:
+    stored = read_matrix()
+    assert list(stored) == list_row_names(), "See this module's docstring."
+    assert MATRIX.read_text() == format_matrix(stored)
+    assert REQUESTS.keys() <= stored.keys()
+
+
+async def test_foreign_names_and_overrides_are_there_to_be_found(node: Node) -> None:
+    """Otherwise the searches for them in the other tests would prove nothing."""
+    operations = list(list_operations())
     lists = [each for each in operations if each.method == "GET" and not each.names_target]
     revealing = {each.path for each in lists if FOREIGN in (await node.call(each, "all-administrator", None)).text}
     kinds = ("apps", "claims", "deployments", "placements", "role-bindings", "tasks", "usage", "volumes", "workloads")
