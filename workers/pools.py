@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import Any
 
 from temporalio.client import Client
-from temporalio.worker import Worker, WorkflowRunner
+from temporalio.worker import Worker
 
 from activities.errors import ActivityFailureInterceptor
 from activities.event_deduplication import EventDeduplicationInterceptor
@@ -61,13 +61,11 @@ def create_workers(
     secrets: SecretStore,
     build_id: str = "",
     fence: Fence | None = None,
-    runner: WorkflowRunner | None = None,
 ) -> list[Worker]:
     """Create the workers of the shared task queue, which runs the workflows, and of this node's own queues.
 
     The sticky queue timeout is 1 s instead of 10 s, because runs wait for it after a crash. With `build_id`, runs are
-    pinned to the version they started on; the node's own queues are never versioned. `runner` replaces the default
-    runner of workflows, for example with a sandbox.
+    pinned to the version they started on; the node's own queues are never versioned.
     """
     common: dict[str, Any] = {
         "interceptors": [
@@ -88,7 +86,7 @@ def create_workers(
             activities=[*activities.shared],
             sticky_queue_schedule_to_start_timeout=timedelta(seconds=_STICKY_TIMEOUT_S),
             max_concurrent_activities=100,
-            **common | versioning.workflow_worker_options(build_id) | ({"workflow_runner": runner} if runner else {}),
+            **common | versioning.workflow_worker_options(build_id),
         ),
         Worker(
             client,

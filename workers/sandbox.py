@@ -1,4 +1,4 @@
-"""The workflow sandbox of the replayer and the tests. The workers of a node use none (decision 0006)."""
+"""The workflow sandbox of the replayer. Workers use none (decision 0006)."""
 
 from temporalio.worker.workflow_sandbox import SandboxedWorkflowRunner, SandboxRestrictions
 from temporalio.workflow import SandboxImportNotificationPolicy

@@ -32,7 +32,6 @@ from tests.support.providers.docker_engine import IMAGE, engine_url, sweeping_cl
 from tests.support.stores import new_store
 from workers import pools
 from workers.adapters.sharing import NodeSharing
-from workers.sandbox import create_workflow_runner
 
 clock = partial(datetime.now, UTC)
 CAPACITY = Resources(cpu_millis=2000, memory_bytes=GIB)
@@ -71,7 +70,7 @@ class OwnerNode:
         self.sharing = self._create_sharing()
         local = [LeaseActivities(self.leases).check_lease]
         groups = pools.ActivityGroups(shared=[], node_local=local, watches=local, builds=local)
-        pool = pools.create_workers(self.client, self.name, groups, self.secrets, runner=create_workflow_runner())
+        pool = pools.create_workers(self.client, self.name, groups, self.secrets)
         async with pools.run_workers(pool):
             await self.leases.recover()
             yield

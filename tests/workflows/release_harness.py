@@ -44,7 +44,6 @@ from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.base import Gateways
 from iarnet.traffic.gateway.noop import NoopGateway
 from workers.pools import ActivityGroups, create_workers, run_workers
-from workers.sandbox import create_workflow_runner
 
 NODE = "here"
 NAMES = ("db", "migrate", "api", "web", "mail")
@@ -106,7 +105,7 @@ class ReleaseHarness:
     @asynccontextmanager
     async def run_workers(self) -> AsyncIterator[None]:
         """Run the workers. Work in progress is interrupted when the block ends."""
-        pool = create_workers(self._client, NODE, self._activities(), self.secrets, runner=create_workflow_runner())
+        pool = create_workers(self._client, NODE, self._activities(), self.secrets)
         async with run_workers(pool):
             yield
 

@@ -11,7 +11,7 @@ import pytest
 from temporalio.api.enums.v1 import EventType
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.testing import ActivityEnvironment
-from temporalio.worker import Worker
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.errors import ActivityFailureInterceptor
@@ -29,7 +29,6 @@ from iarnet.traffic.certificates.internal_ca import InternalCA
 from iarnet.traffic.gateway.noop import NoopGateway
 from tests.support.stores import new_store
 from workers.node import utc_now
-from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
@@ -176,7 +175,7 @@ async def run_workers(harness: CertificateHarness) -> AsyncIterator[None]:
             task_queue=SHARED_TASK_QUEUE,
             workflows=WORKFLOWS,
             activities=anywhere,
-            workflow_runner=create_workflow_runner(),
+            workflow_runner=UnsandboxedWorkflowRunner(),
             interceptors=[failures, WorkflowFailureInterceptor()],
         ),
         Worker(

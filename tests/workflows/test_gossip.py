@@ -26,7 +26,6 @@ from tests.support.network.peers import LAST_SEEN, build_peer
 from tests.support.stores import new_store
 from workers import pools
 from workers.recovery.missing_workflows import create_gossip_controller, ensure_gossip
-from workers.sandbox import create_workflow_runner
 
 clock = partial(datetime.now, UTC)
 
@@ -48,7 +47,7 @@ class Node:
         shared = [activities.sync_discovered_providers]
         groups = pools.ActivityGroups(shared=shared, node_local=[], watches=[activities.follow_peers], builds=shared)
         secret_store = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
-        pool = pools.create_workers(self.client, self.name, groups, secret_store, runner=create_workflow_runner())
+        pool = pools.create_workers(self.client, self.name, groups, secret_store)
         async with pools.run_workers(pool):
             state = GossipState(node=self.name, cursor=cursor)
             await self.client.start_workflow("Gossip", state, id=self.gossip.id, task_queue=SHARED_TASK_QUEUE)

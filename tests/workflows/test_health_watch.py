@@ -11,7 +11,7 @@ import pytest
 from temporalio import activity
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.exceptions import ApplicationError
-from temporalio.worker import Worker
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from activities.options import SHARED_TASK_QUEUE, node_task_queue
 from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
@@ -20,7 +20,6 @@ from iarnet.models.provider import ProviderEvent
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, RestartHistory
 from iarnet.models.workflow_io import ChangeRequest
 from tests.support.node import harness
-from workers.sandbox import create_workflow_runner
 from workflows.health_watch import HealthWatch
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
@@ -100,7 +99,7 @@ async def run_watch(
             task_queue=SHARED_TASK_QUEUE,
             workflows=[HealthWatch],
             activities=activities,
-            workflow_runner=create_workflow_runner(),
+            workflow_runner=UnsandboxedWorkflowRunner(),
             interceptors=[WorkflowFailureInterceptor()],
         ),
         Worker(

@@ -7,7 +7,7 @@ from typing import Any
 
 from temporalio import activity
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
-from temporalio.worker import Worker
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from activities.errors import ActivityFailureInterceptor
 from activities.heartbeat import auto_heartbeat
@@ -18,7 +18,6 @@ from iarnet.models.watch_state import ProviderWatchState
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.support.node import harness
 from workers.recovery.missing_workflows import ensure_provider_watch
-from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
 
 
@@ -60,7 +59,7 @@ async def run_workers(client: Client, *nodes: FakeNode) -> AsyncIterator[None]:
             task_queue=SHARED_TASK_QUEUE,
             workflows=WORKFLOWS,
             activities=[list_provider_apps],
-            workflow_runner=create_workflow_runner(),
+            workflow_runner=UnsandboxedWorkflowRunner(),
         ),
         *(
             Worker(

@@ -11,7 +11,7 @@ from temporalio import activity
 from temporalio.api.enums.v1 import EventType
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowFailureError, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
-from temporalio.worker import Worker
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from activities.errors import failure_to_application_error
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT, node_task_queue
@@ -36,7 +36,6 @@ from iarnet.models.workflow_io import (
     ImportAppResult,
     ImportRequest,
 )
-from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
@@ -162,7 +161,7 @@ async def start_deployment(
             client,
             task_queue=SHARED_TASK_QUEUE,
             workflows=WORKFLOWS,
-            workflow_runner=create_workflow_runner(),
+            workflow_runner=UnsandboxedWorkflowRunner(),
             **common,
         ),
         Worker(client, task_queue=node_task_queue(NODE), **common),
