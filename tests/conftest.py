@@ -2,14 +2,19 @@
 
 import gc
 import os
+import ssl
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import settings
+from pwdlib import PasswordHash
+from pwdlib.hashers.argon2 import Argon2Hasher
 
+from iarnet.access.identity import passwords
 from iarnet.runtime import gc_tuning
 from tests.support.inherited_state import reset_inherited_state
+from tests.support.lazy_ca_bundle import create_lazy_context
 
 if TYPE_CHECKING:
     from tests.support.providers.kubernetes_cluster import KubernetesCluster
@@ -19,6 +24,8 @@ settings.register_profile("untimed", deadline=None, derandomize=os.environ.get("
 settings.load_profile("untimed")
 
 pytest_plugins = ["tests.support.tiers", "tests.support.durations"]
+
+_load_real_password_algorithm = passwords._load_algorithm
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -42,6 +49,36 @@ def isolated_contexts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("IARNET_CONTEXTS_FILE", str(tmp_path_factory.getbasetemp() / "contexts.json"))
         yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def cheap_password_hashes() -> Iterator[None]:
+    """Run Argon2 at its lowest cost in this process, because a real hash takes 0.3 s. Nodes use the real cost."""
+    algorithm = PasswordHash([Argon2Hasher(time_cost=1, memory_cost=8, parallelism=1)])
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(passwords, "_load_algorithm", lambda: algorithm)
+        yield
+
+
+@pytest.fixture
+def real_password_hashes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Undo `cheap_password_hashes` for one test."""
+    monkeypatch.setattr(passwords, "_load_algorithm", _load_real_password_algorithm)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def lazy_ca_bundle() -> Iterator[None]:
+    """Load the public certificate authorities only for the clients that open a TLS connection."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ssl, "create_default_context", create_lazy_context)
+        yield
+
+
+@pytest.fixture
+def instant_readiness(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Do not observe a new worker for seconds. On the memory provider, it neither exits nor listens by itself."""
+    monkeypatch.setattr("iarnet.providers.readiness._MIN_UPTIME_S", 0.0)
+    monkeypatch.setattr("activities.startup.port_discovery._WORKER_WINDOWS_S", {"brief": 0.0, "full": 0.0})
 
 
 @pytest.fixture(scope="session")

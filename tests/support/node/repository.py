@@ -41,7 +41,9 @@ class Repository:
 
     def _git(self, *words: str) -> str:
         who = ("-c", "user.name=tests", "-c", "user.email=tests@example.com", "-c", "commit.gpgsign=false")
-        done = subprocess.run(["git", *who, *words], cwd=self.path, capture_output=True, text=True, check=True)
+        # Otherwise each commit starts another process.
+        command = ["git", *who, "-c", "maintenance.auto=false", *words]
+        done = subprocess.run(command, cwd=self.path, capture_output=True, text=True, check=True)
         return done.stdout
 
 

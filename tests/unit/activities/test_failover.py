@@ -141,7 +141,7 @@ class Cluster(PlanningHarness):
 
 
 @pytest.fixture
-async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
+async def cluster(tmp_path: Path, instant_readiness: None) -> AsyncIterator[Cluster]:
     store = await new_store(tmp_path / "iarnet.db", clock)
     yield Cluster(store, tmp_path)
     await store.aclose()

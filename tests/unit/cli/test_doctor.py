@@ -25,6 +25,7 @@ def run_doctor(tmp_path, free_port):
         base = {"data_dir": str(tmp_path / "data"), "listen_addr": f"127.0.0.1:{free_port}"}
         base |= {"docker.host": "none", "docker.network_pool": "203.0.113.0/24"}
         base |= {"temporal.port": 0, "temporal.ui_port": 0, "tasks.vm.enabled": False}
+        base |= {"tasks.process.enabled": False}  # its check starts several programs
         keys = {key.replace("__", "."): value for key, value in flags.items()}
         settings = load_settings(None, {}, base | keys).settings
         machine = DoctorCheckContext(settings, environ or dict(os.environ), running)
@@ -55,7 +56,7 @@ def engine(tmp_path):
 
 
 def test_all_checks_pass_on_complete_machine(run_doctor):
-    found = run_doctor()
+    found = run_doctor(tasks__process__enabled=True)
     assert {name: c.message for name, c in found.items() if c.state == "fail"} == {}
     assert {"python", "git", "temporal", "docker", "disk", "memory", "data directory", "database"} <= set(found)
 
@@ -107,8 +108,8 @@ def test_node_with_cluster_needs_docker_only_if_configured(run_doctor):
 
 
 def test_reports_the_isolation_of_processes(run_doctor):
-    assert run_doctor()["process tasks"].message == str(require_sandbox())
-    unsandboxed = run_doctor(tasks__process__bubblewrap="missing")["process tasks"]
+    assert run_doctor(tasks__process__enabled=True)["process tasks"].message == str(require_sandbox())
+    unsandboxed = run_doctor(tasks__process__enabled=True, tasks__process__bubblewrap="missing")["process tasks"]
     assert (unsandboxed.state, "Install bubblewrap" in unsandboxed.fix) == ("warn", True)
 
 

@@ -146,7 +146,7 @@ async def test_simulation_of_the_queue_agrees_on_a_few_scenarios(api_context: Ap
         assert predicted == real, f"seed {seed}"
 
 
-@pytest.mark.parametrize("first", [100, 200])
+@pytest.mark.parametrize("first", [100, pytest.param(200, marks=pytest.mark.release)])
 async def test_simulation_of_the_queue_agrees_under_every_policy(
     api_context: ApiContext, tmp_path: Path, first: int
 ) -> None:
@@ -171,6 +171,7 @@ async def test_comparison_detects_a_simulation_that_never_frees_capacity(
     pytest.fail("No scenario has revealed the defect.")
 
 
+@pytest.mark.usefixtures("instant_readiness")
 async def test_simulated_migration_agrees_with_the_real_one(api_context: ApiContext, tmp_path: Path) -> None:
     outcomes = set()
     for seed in range(5):

@@ -1,5 +1,7 @@
 """For any file content, detectors return a result or raise `InvalidComponent` within a bounded time."""
 
+from pathlib import Path
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -53,10 +55,24 @@ BOMBS = {
     "requirements.txt": ["-r requirements.txt\n" * 1000, "a" * 500_000, "git+" * 50_000],
     "go.mod": ["require " * 50_000, "replace a => " + "../" * 50_000, "module " + "a/" * 50_000],
 }
-FILLERS = ("a", "\n", " ", '"', "(", "{", "=", "env", "port", "a b ", "a=", "`env:", "$" + "{", "os.Getenv(",
-           "app.listen(",
-           "process.env.", "const {", "port = ", "config.get(", "@Value(", "from .", "import ", "languageVersion",
-           'x := os.Getenv("A")\n', 'A: z.a\n', "<module>", "\n- ", "serve ")  # fmt: skip
+COMMON_FILLERS = ("a", "\n", " ", '"')
+FILLERS_BY_SUFFIX = {
+    ".py": ("from .", "import "),
+    ".js": ("app.listen(", "process.env.", "const {", "port = ", "config.get("),
+    ".json": ("serve ",),
+    ".go": ("`env:", "os.Getenv(", 'x := os.Getenv("A")\n'),
+    ".java": ("@Value(",),
+    ".gradle": ("languageVersion",),
+    ".xml": ("<module>",),
+    ".yaml": ("\n- ",),
+    ".yml": ("${",),
+}
+"""The beginnings of what detectors search for in one kind of file."""
+FILLERS = (
+    *COMMON_FILLERS,
+    *("(", "{", "=", "env", "port", "a b ", "a=", "A: z.a\n"),
+    *(filler for fillers in FILLERS_BY_SUFFIX.values() for filler in fillers),
+)
 FILLED_FILES = (
     "main.py", "requirements.txt", "setup.cfg", "index.js", "package.json", "pnpm-workspace.yaml", "vite.config.js",
     "main.go", "go.mod", "App.java", "build.gradle", "src/main.rs", "app.rb", "index.php", "mix.exs", "Program.cs",
@@ -94,8 +110,10 @@ def test_parser_bombs_finish_in_time(name: str) -> None:
 
 @pytest.mark.timeout(90)
 @pytest.mark.parametrize("name", FILLED_FILES)
-def test_large_repetitive_file_finishes_in_time(name: str) -> None:
-    for filler in FILLERS:
+@pytest.mark.parametrize("selection", ["likely", pytest.param("all", marks=pytest.mark.release)])
+def test_large_repetitive_file_finishes_in_time(name: str, selection: str) -> None:
+    likely = (*COMMON_FILLERS, *FILLERS_BY_SUFFIX.get(Path(name).suffix, ()))
+    for filler in likely if selection == "likely" else FILLERS:
         assert all_detectors_finish({**BASE, name: filler * (190_000 // len(filler))})
 
 

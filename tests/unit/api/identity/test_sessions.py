@@ -68,6 +68,7 @@ def encode_part(value: object) -> str:
     return base64.urlsafe_b64encode(json.dumps(value).encode()).decode().rstrip("=")
 
 
+@pytest.mark.usefixtures("real_password_hashes")
 async def test_passwords_are_hashed_with_argon2id() -> None:
     passwords = PasswordHasher()
     stored = await passwords.hash(PASSWORD)

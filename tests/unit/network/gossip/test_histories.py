@@ -12,7 +12,7 @@ from tools.chaos.gossip.history import run_history
 from tools.chaos.gossip.world import Violation
 
 HISTORIES = 500
-GROUP = 10
+GROUP = 5
 
 
 @pytest.mark.parametrize(
@@ -37,6 +37,7 @@ def test_history_is_the_same_in_every_process() -> None:
     assert len(outputs) == 1
 
 
+@pytest.mark.release  # it runs histories until one fails
 @pytest.mark.parametrize(
     ("owner", "method", "mutant", "violation"),
     [
