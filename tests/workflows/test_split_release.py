@@ -103,7 +103,11 @@ async def test_failed_first_deployment_releases_every_provider(harness: SplitHar
     assert [await harness.describe(id) for id in harness.sites] == [(set(), set(), set())] * 3
 
 
-async def test_failed_migration_is_retried_without_a_provider_event(harness: SplitHarness, client: Client) -> None:
+async def test_failed_migration_is_retried_without_a_provider_event(
+    harness: SplitHarness, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("workflows.health_watch._FIRST_MIGRATION_RETRY_S", 2.0)
+
     async def set_status(id: str, status: str) -> None:
         (state,) = (each for each in await harness.store.providers.list_states() if each.info.id == id)
         await harness.store.providers.save_state(state.model_copy(update={"status": status}))

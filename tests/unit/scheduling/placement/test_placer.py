@@ -95,8 +95,7 @@ def test_local_search_overcommits_nothing(seed: int) -> None:
         assert sum(here, Resources()).minus(state.capacity.total) == Resources()
 
 
-@pytest.mark.parametrize("cases", [3, pytest.param(10, marks=pytest.mark.release)])
-def test_cost_is_near_the_optimum(cases: int) -> None:
-    gaps = [compare_case(seed).gap for seed in range(cases)]
+def test_cost_is_near_the_optimum() -> None:
+    gaps = [compare_case(seed).gap for seed in range(10)]
     assert min(gaps) >= -1e-6
     assert sum(gaps) / len(gaps) <= 0.03
