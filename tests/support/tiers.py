@@ -63,10 +63,14 @@ def get_tier(test: pytest.Item) -> str:
 def get_stage(test: pytest.Item) -> str:
     """Return the stage of its tier in which a test runs."""
     tier = get_tier(test)
-    if tier == "test":
-        return "unit" if _get_suite(test) == "unit" else "parallel"
-    if tier == "journeys" or test.get_closest_marker("alone"):
+    if tier == "journeys":
         return "alone"
+    if test.get_closest_marker("alone"):
+        if "alone" not in STAGES[tier]:
+            raise pytest.UsageError(f'{test.nodeid}: the tier "{tier}" has no time for a test that runs alone.')
+        return "alone"
+    if tier == "test" and _get_suite(test) == "unit":
+        return "unit"
     return "parallel"
 
 

@@ -379,6 +379,7 @@ async def test_borrower_never_takes_a_host_or_a_port_from_others(lender: Lender)
     await wait_for_page(lender, host, "")
 
 
+@pytest.mark.needs("third-party")
 async def test_owner_answers_the_challenge_and_keeps_the_key_only_while_trusted(
     lender: Lender, tmp_path: Path
 ) -> None:

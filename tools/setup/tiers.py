@@ -10,7 +10,7 @@ TESTS = ROOT / "tests"
 STAGES = MappingProxyType(
     {
         "test": ("unit", "parallel"),
-        "system": ("parallel", "alone"),
+        "system": ("parallel",),
         "journeys": ("alone",),
         "slow": ("parallel", "alone"),
         "release": ("parallel", "alone"),
@@ -52,7 +52,7 @@ def select_journey_groups(name: str) -> list[str]:
 def list_domains() -> list[str]:
     """Return the names that `make test-slow ARGS=DOMAIN` accepts."""
     domains = {file.parent.name for file in TESTS.glob("e2e/*/test_*.py")}
-    return sorted({*domains, "console"})
+    return sorted({*domains, "console", "workflows"})
 
 
 def find_domain_paths(domain: str) -> list[str]:

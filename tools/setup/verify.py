@@ -92,12 +92,12 @@ def _set_up(tier: str, prerequisites: Sequence[str]) -> int:
     """Install what the tests need, and return a non-zero status if they should not start."""
     # Images take longest on a fresh machine, so they build while the steps that need no engine run.
     machine = subprocess.Popen([*MACHINE, "tests", *prerequisites])
-    status = subprocess.run([sys.executable, SETUP / "virtualenv.py"], check=False).returncode
+    status = _run_script("virtualenv.py")
     if not status and tier == "test":
         status = run_checks()
     elif not status:
-        # Otherwise the first browser test would build the console within its own timeout.
-        status = subprocess.run([sys.executable, SETUP / "console.py", "build"], check=False).returncode
+        # Otherwise the first browser test would install axe-core and build the console within its own timeout.
+        status = _run_script("console.py", "install") or _run_script("console.py", "build")
 
     # The installation is not interrupted, because that would leave apt's database locked or incomplete.
     is_machine_ready = machine.wait() == 0
@@ -111,6 +111,10 @@ def _set_up(tier: str, prerequisites: Sequence[str]) -> int:
         return 1
     print_progress("machine setup is incomplete: tests with missing prerequisites are skipped")
     return 0
+
+
+def _run_script(name: str, *arguments: str) -> int:
+    return subprocess.run([sys.executable, SETUP / name, *arguments], check=False).returncode
 
 
 def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:

@@ -211,6 +211,7 @@ def test_postgresql_is_filled_once_and_then_kept(machine: Machine, tmp_path: Pat
         assert call(tmp_path / "first", "create", "--init", IARNET_DATABASE_URL=url).exit_code == 0
 
 
+@pytest.mark.needs("third-party")
 def test_bucket(machine: Machine, tmp_path: Path) -> None:
     with run_s3_server(tmp_path / "s3") as url:
         call = partial(machine.call, repository=f"{url}/nodes/one", AWS_ACCESS_KEY_ID=ACCESS_KEY)
