@@ -4,7 +4,6 @@ import tempfile
 from datetime import UTC, datetime
 from functools import cache, partial
 from pathlib import Path
-from typing import Any
 
 from sqlalchemy import create_engine
 
@@ -13,35 +12,13 @@ from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.base import Clock, Store
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
-from iarnet.store.sqlite import SqliteDatabase
-
-
-class _SharedStatementCache(dict[tuple[Any, ...], Any]):
-    """A `compiled_cache` for all SQLite engines. SQLAlchemy's keys begin with the engine's own dialect object."""
-
-    def get(self, key: tuple[Any, ...], default: Any = None) -> Any:
-        return super().get(key[1:], default)
-
-    def __setitem__(self, key: tuple[Any, ...], statement: Any) -> None:
-        super().__setitem__(key[1:], statement)
-
-
-_STATEMENTS = _SharedStatementCache()
 
 
 async def new_store(file: Path, clock: Clock) -> SqlStore:
     """Open a new SQLite store in `file`."""
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_bytes(build_migrated_database())
-    return await open_existing_store(file, clock)
-
-
-async def open_existing_store(file: Path, clock: Clock) -> SqlStore:
-    """Open the SQLite store in `file`. It reuses the SQL that earlier stores of this process have compiled."""
-    store = await open_store(f"sqlite:///{file}", clock)
-    assert isinstance(store._database, SqliteDatabase)
-    store._database._engine.update_execution_options(compiled_cache=_STATEMENTS)
-    return store
+    return await open_store(f"sqlite:///{file}", clock)
 
 
 @cache

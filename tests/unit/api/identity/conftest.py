@@ -12,7 +12,7 @@ import uvicorn
 from fastapi import FastAPI
 
 from api.context import ApiContext
-from tests.support.stores import open_existing_store
+from iarnet.store.factory import open_store
 from tests.support.users import bearer
 from tests.unit.api.conftest import BASE, TOKEN
 
@@ -40,7 +40,7 @@ def clock() -> Clock:
 @pytest.fixture
 async def context(app: FastAPI, api_context: ApiContext, clock: Clock, tmp_path: Path) -> AsyncIterator[ApiContext]:
     """Serve the API with `clock`. It shares only the database with `api_context`, which is like another process."""
-    store = await open_existing_store(tmp_path / "store.db", clock)
+    store = await open_store(f"sqlite:///{tmp_path / 'store.db'}", clock)
     app.state.context = served = replace(api_context, store=store, clock=clock)
     yield served
     await store.aclose()
