@@ -19,7 +19,7 @@ MEASUREMENTS = Path("build", "durations.json")
 Durations = dict[str, dict[str, float]]
 """Tier -> test file -> seconds, including its fixtures."""
 
-BUDGETS_S = {"test": 1500, "system": 1500, "journeys": 900, "slow": 3 * 180 * 60, "release": 3 * 150 * 60}
+BUDGETS_S = {"test": 3500, "system": 2300, "journeys": 900, "slow": 3 * 180 * 60, "release": 3 * 150 * 60}
 """Tier -> the most that its files may take together. Except in journeys, up to three files run at a time."""
 
 _SHORT_FILE_S = 60

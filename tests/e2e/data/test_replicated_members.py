@@ -18,7 +18,8 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import Cluster, ClusterNode, create_cluster, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
 
-pytestmark = pytest.mark.timeout(3600)
+# Three members, each with a node, an engine, etcd and Patroni, keep two cores busy.
+pytestmark = [pytest.mark.timeout(3600), pytest.mark.alone]
 
 APP, NAME, WITHIN_S = "diary", "entries", 240
 HELPER_IMAGE = "python:3.13-slim"

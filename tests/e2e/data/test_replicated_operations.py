@@ -13,7 +13,8 @@ from tests.support.node.busybox import application, worker
 from tests.support.node.cluster import ClusterNode, create_cluster
 from tests.support.node.harness import until
 
-pytestmark = pytest.mark.timeout(2400)
+# Three members, each with a node, an engine, etcd and Patroni, keep two cores busy.
+pytestmark = [pytest.mark.timeout(2400), pytest.mark.alone]
 
 APP, NAME, WITHIN_S = "till", "takings", 180
 HELPER_IMAGE = "python:3.13-slim"

@@ -17,7 +17,8 @@ from tests.support.node.cluster import ClusterNode, create_cluster
 from tests.support.node.harness import until
 from tools.cluster.hosts import ClusterError
 
-pytestmark = pytest.mark.timeout(5400)
+# Three members, each with a node, an engine, etcd and Patroni, keep two cores busy.
+pytestmark = [pytest.mark.timeout(5400), pytest.mark.alone]
 
 # The name of a WAL file starts with its timeline, which every promotion increments.
 INSERT = "INSERT INTO writes VALUES ($1) RETURNING left(pg_walfile_name(pg_current_wal_lsn()), 8)"
