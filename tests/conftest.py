@@ -15,6 +15,7 @@ from iarnet.access.identity import passwords
 from iarnet.runtime import gc_tuning
 from tests.support.inherited_state import reset_inherited_state
 from tests.support.lazy_ca_bundle import create_lazy_context
+from tests.support.tiers import MISSING_PREREQUISITE, get_current_tier
 
 if TYPE_CHECKING:
     from tests.support.providers.kubernetes_cluster import KubernetesCluster
@@ -109,7 +110,9 @@ def kube(kubernetes_cluster: "KubernetesCluster") -> Iterator["KubernetesCluster
 
 
 def skip_missing(what: str) -> None:
-    """Skip the test on a developer's machine, but fail it in CI, which must have every prerequisite."""
+    """Skip the test on a developer's machine. Fail it in CI, or if it is a journey."""
     if os.environ.get("CI") == "true":
         pytest.fail(f"{what} is missing, and CI must have it")
-    pytest.skip(f"{what} is missing on this machine")
+    if get_current_tier() == "journeys":
+        pytest.fail(f"{what} is missing, and this journey cannot run without it")
+    pytest.skip(f"{what} {MISSING_PREREQUISITE}")

@@ -26,7 +26,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # Every night and on request, each domain of the slow tier is added.
+      # Every night and on request, the release tier and each domain of the slow tier are added.
       - id: list
         run: echo "commands=$(python3 tools/setup/hosted_jobs.py "$GITHUB_EVENT_NAME")" >> "$GITHUB_OUTPUT"
 
@@ -38,7 +38,7 @@ jobs:
       matrix:
         command: ${{ fromJSON(needs.list.outputs.commands) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ startsWith(matrix.command, 'test-release') && 360 || 120 }}
     # tools/setup/ installs Debian 12's packages as root, and the tests start their own engines and kubelets.
     container:
       image: golang:1.26-bookworm

@@ -39,7 +39,7 @@ def test_hosted_workflow_runs_every_group_and_at_night_every_domain() -> None:
 
     groups = {file.parent.name for file in ROOT.glob("tests/journeys/*/test_*.py")}
     assert set(on_push) == {"test", "test-system", *(f"journeys GROUP={group}" for group in groups)}
-    assert {*on_push, "test-slow ARGS=data", "test-slow ARGS=console"} < set(at_night)
+    assert {*on_push, "test-slow ARGS=data", "test-slow ARGS=console", "test-release"} < set(at_night)
 
 
 def test_commit_hooks_repair_a_file(tmp_path: Path) -> None:

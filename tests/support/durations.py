@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.tiers import get_tier
+from tests.support.hypothesis_settings import DEEP
+from tests.support.tiers import MISSING_PREREQUISITE, get_tier
 from tools.setup.tiers import CORE_GROUP
 
 RECORD = Path("tests", "durations.json")
@@ -47,7 +48,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     is_xdist_worker = hasattr(config, "workerinput")
-    if not is_xdist_worker and _runs_whole_files(config):
+    if not is_xdist_worker and _is_representative(config):
         config.pluginmanager.register(_Recorder(config.rootpath / MEASUREMENTS))
 
 
@@ -63,17 +64,21 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items.sort(key=lambda test: -max(recorded.get(_get_file(test), 0), _SHORT_FILE_S))
 
 
-def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Item]) -> list[str]:
+def pytest_collection_finish(session: pytest.Session) -> None:
     """With `--update-durations`, rewrite the record for the files that exist now, and show each tier's total."""
+    config = session.config
     if not config.getoption("update_durations"):
-        return []
+        return
+    if session.testsfailed:
+        pytest.exit("Some files could not be collected. Run `pytest --collect-only` to see why.", returncode=1)
+
     recorded = read_durations(config.rootpath / RECORD)
     measured = read_durations(config.rootpath / MEASUREMENTS)
     updated: Durations = {}
     lines = []
     for tier, budget_s in BUDGETS_S.items():
         known = recorded.get(tier, {}) | measured.get(tier, {})
-        files = {_get_file(test) for test in items if get_tier(test) == tier}
+        files = {_get_file(test) for test in session.items if get_tier(test) == tier}
         updated[tier] = {file: known[file] for file in files if file in known}
         total_s = sum_durations(tier, updated[tier])
         lines.append(f"{tier}: {total_s:.0f} of {budget_s} s; {len(files - known.keys())} files are not measured")
@@ -82,16 +87,16 @@ def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Ite
 
 
 class _Recorder:
-    """Measures the files whose tests all pass."""
+    """Measures the files in which no test fails or lacks a prerequisite."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self._seconds: Counter[tuple[str, str]] = Counter()
-        self._failed_files: set[str] = set()
+        self._incomplete_files: set[str] = set()
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if report.failed:
-            self._failed_files.add(_get_file(report))
+        if report.failed or (report.skipped and MISSING_PREREQUISITE in str(report.longrepr)):
+            self._incomplete_files.add(_get_file(report))
             return
         tier = str(dict(report.user_properties)["tier"])
         self._seconds[tier, _get_file(report)] += report.duration
@@ -102,14 +107,17 @@ class _Recorder:
             return
         durations = read_durations(self._path)
         for (tier, file), seconds in self._seconds.items():
-            if file not in self._failed_files:
+            if file not in self._incomplete_files:
                 durations.setdefault(tier, {})[file] = round(seconds, 1)
         _write_durations(self._path, durations)
 
 
-def _runs_whole_files(config: pytest.Config) -> bool:
-    filters = (config.getoption(name, None) for name in ("keyword", "markexpr", "deselect", "lf"))
-    return not any(filters) and not any("::" in argument for argument in config.args)
+def _is_representative(config: pytest.Config) -> bool:
+    """Return whether the run executes whole files at their usual cost."""
+    options = ("keyword", "markexpr", "deselect", "lf", "setuponly", "cov_source")
+    has_unusual_option = any(config.getoption(name, None) for name in options)
+    names_single_tests = any("::" in argument for argument in config.args)
+    return not (has_unusual_option or names_single_tests or DEEP)
 
 
 def _get_file(test: pytest.Item | pytest.TestReport) -> str:

@@ -1,7 +1,9 @@
 """The pytest plugin that assigns each test to a tier, by what it needs. See CONTRIBUTING.md.
 
-A test gets its needs from its fixtures, its directory, and the marker `needs`. A need cannot be forgotten: the helper
-that provides it calls `require`, which fails a test whose tier does not install it.
+A test gets its needs from its fixtures, its directory, and the marker `needs`. The helper that provides a need
+calls `require`, which fails a test whose tier does not install it. That reveals a forgotten marker.
+
+PYTEST_DONT_REWRITE, because `tests/conftest.py` imports this module before pytest loads it as a plugin.
 """
 
 import os
@@ -33,15 +35,23 @@ WHOLE_NODE_SUITES = ("e2e", "console")
 SMOKE_SUITE = "smoke"
 """The one deployment of `make test`. It is skipped where Docker is not available."""
 
+MISSING_PREREQUISITE = "is missing on this machine"
+"""The end of the reason with which `skip_missing` skips a test."""
+
 _TIERS_BY_COST = ("test", "system", "slow")
 _CURRENT_TIER = "IARNET_TEST_CURRENT_TIER"
 
 
 def require(need: str) -> None:
     """Fail the running test if its tier does not provide `need`. Outside a test, do nothing."""
-    tier = os.environ.get(_CURRENT_TIER)
+    tier = get_current_tier()
     if tier in _TIERS_BY_COST and _TIERS_BY_COST.index(tier) < _TIERS_BY_COST.index(TIER_BY_NEED[need]):
         pytest.fail(f'The tier "{tier}" does not provide {need}. Add `@pytest.mark.needs("{need}")` to this test.')
+
+
+def get_current_tier() -> str | None:
+    """Return the tier of the running test, or None outside a test."""
+    return os.environ.get(_CURRENT_TIER)
 
 
 def get_tier(test: pytest.Item) -> str:

@@ -135,6 +135,7 @@ def create_engine(host: Host, template: Path | None = None) -> Iterator[Engine]:
 def ensure_template(source_url: str, images: Collection[str]) -> Path:
     """Return a cached data directory with these images of the engine at `source_url`, creating it if necessary."""
     names = sorted(images)
+    _pull_missing_images(source_url, names)
     ids = run_program("docker", "--host", source_url, "image", "inspect", "--format={{.Id}}", *names)
     key = hashlib.sha256(f"{names} {run_program('dockerd', '--version')}".encode()).hexdigest()[:16]
     template = _engines_directory() / f"template-{key}"
@@ -146,6 +147,15 @@ def ensure_template(source_url: str, images: Collection[str]) -> Path:
             record.write_text(ids)
         os.utime(template)
     return template
+
+
+def _pull_missing_images(source_url: str, images: list[str]) -> None:
+    """Pull the images that the engine lacks. From a registry, `make machine` pulls only one tag of each image."""
+    docker = ("docker", "--host", source_url)
+    for image in images:
+        inspected = subprocess.run([*docker, "image", "inspect", image], capture_output=True, timeout=60, check=False)
+        if inspected.returncode:
+            subprocess.run([*docker, "pull", "--quiet", image], timeout=_LOAD_TIMEOUT_S, check=True)
 
 
 def _create_template(source_url: str, images: list[str], template: Path) -> None:

@@ -7,11 +7,12 @@ from tiers import list_domains, select_journey_groups
 
 
 def list_jobs(event: str) -> list[str]:
-    """Return the tiers of CI with every group of journeys. Unless a change is being checked, add the slow tier."""
+    """Return the tiers of CI with every group of journeys. Unless a change is being checked, add the other tiers."""
     jobs = ["test", "test-system"]
     jobs += [f"journeys GROUP={group}" for group in select_journey_groups("all")]
     if event not in ("push", "pull_request"):
         jobs += [f"test-slow ARGS={domain}" for domain in list_domains()]
+        jobs.append("test-release")
     return jobs
 
 

@@ -4,6 +4,7 @@ Programs that only a few tests use, such as Consul or the test servers' system, 
 """
 
 import platform
+import shutil
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -37,7 +38,13 @@ class Prerequisites:
 
 _FOR_HOSTS = packages.FOR_BACKUPS | packages.FOR_CLUSTER
 _EVERYTHING = Prerequisites(
-    debian_packages=packages.FOR_SYSTEM_TESTS | packages.FOR_KUBERNETES | packages.FOR_LAPTOP | packages.FOR_FONTS,
+    debian_packages={
+        **packages.FOR_SYSTEM_TESTS,
+        **packages.FOR_KUBERNETES,
+        **packages.FOR_LAPTOP,
+        **packages.FOR_FONTS,
+        "mkfs.ext4": "e2fsprogs",
+    },
     image_folders=tuple(image.folder for image in IMAGES),
     go_programs=tuple(go_programs.PROGRAMS),
     conda_packages=("seaweedfs",),
@@ -81,6 +88,7 @@ PREREQUISITES = MappingProxyType(
 def install_prerequisites(name: str) -> None:
     """Provide an engine, and install what a tier or a group needs. Exit with a message if that is not possible."""
     wanted = PREREQUISITES[name]
+    _require_installers(name, wanted)
     with ThreadPoolExecutor(1) as background:
         # Kubernetes has about 300 MB, which are downloaded while the images build.
         download = background.submit(conda_programs.ensure_kubernetes) if wanted.kubernetes else None
@@ -101,3 +109,12 @@ def install_prerequisites(name: str) -> None:
     # These follow the download, because they use the same package cache.
     for package in wanted.conda_packages:
         conda_programs.ensure_package(package)
+
+
+def _require_installers(name: str, wanted: Prerequisites) -> None:
+    """Exit unless the programs are present that build or download the other prerequisites."""
+    needs_conda = wanted.kubernetes or wanted.conda_packages or "conda" in wanted.image_folders
+    if needs_conda and not shutil.which("micromamba"):
+        raise SystemExit(f"The tests of {name!r} need micromamba. Install it, then try again.")
+    if wanted.go_programs and not shutil.which("go"):
+        raise SystemExit(f"The tests of {name!r} need Go 1.26. Install it, then try again.")

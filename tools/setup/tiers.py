@@ -50,7 +50,7 @@ def select_journey_groups(name: str) -> list[str]:
 
 
 def list_domains() -> list[str]:
-    """Return the names that `make test-slow ARGS=DOMAIN` accepts."""
+    """Return the domains that together have all slow tests."""
     domains = {file.parent.name for file in TESTS.glob("e2e/*/test_*.py")}
     return sorted({*domains, "console", "workflows"})
 

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from paths import Stopwatch, cache_directory, print_progress
-from tiers import PROCESSES, ROOT, STAGES, find_domain_paths, list_domains, select_journey_groups
+from tiers import PROCESSES, ROOT, STAGES, TESTS, find_domain_paths, list_domains, select_journey_groups
 
 PROGRAMS = ROOT / ".venv" / "bin"
 SETUP = ROOT / "tools" / "setup"
@@ -25,8 +25,9 @@ CHECKS = (
     ("lint-imports", "--no-logo"),
     ("deptry", "--no-ansi", "."),
 )
+# Exit statuses of pytest
+TESTS_FAILED = 1
 NO_TESTS_SELECTED = 5
-"""The exit status of pytest."""
 
 
 def main() -> int:
@@ -43,9 +44,12 @@ def main() -> int:
         return run_journeys(options.group, arguments)
 
     arguments = _expand_domains(arguments)
-    status = _set_up(options.command, [options.command]) or _run_tier(options.command, arguments)
-    if options.command == "release" and not arguments:
-        return run_journeys("all", []) or status
+    status = _set_up(options.command, [options.command])
+    if status:
+        return status
+    status = _run_tier(options.command, arguments)
+    if options.command == "release" and not _names_paths(arguments):
+        return _combine_statuses([status, run_journeys("all", arguments)])
     return status
 
 
@@ -63,6 +67,8 @@ def run_checks() -> int:
 
 def run_journeys(group: str, arguments: Sequence[str]) -> int:
     """Set up and run a group of journeys. Without a name, run the core group and the one that the commit selects."""
+    if _names_paths(arguments):
+        sys.exit("For journeys, ARGS takes only options of pytest. Select with GROUP=name, or ARGS='-k word'.")
     try:
         groups = select_journey_groups(group)
     except ValueError as error:
@@ -73,18 +79,25 @@ def run_journeys(group: str, arguments: Sequence[str]) -> int:
     return _set_up("journeys", groups) or _run_tier("journeys", [*directories, *arguments])
 
 
+def _names_paths(arguments: Sequence[str]) -> bool:
+    """Return whether the arguments begin with a path or a domain, and not with an option."""
+    return bool(arguments) and not arguments[0].startswith("-")
+
+
 def _expand_domains(arguments: Sequence[str]) -> list[str]:
     """Replace the leading names of domains with their directories. Exit if a name is unknown."""
     paths: list[str] = []
     for position, argument in enumerate(arguments):
-        if argument in list_domains():
-            paths += find_domain_paths(argument)
-        elif argument.startswith("-"):
+        if argument.startswith("-"):
             return [*paths, *arguments[position:]]
-        elif (ROOT / argument.partition("::")[0]).exists():
+        path = (ROOT / argument.partition("::")[0]).resolve()
+        if path.exists() and path.is_relative_to(TESTS):
             paths.append(argument)
+        elif argument.isidentifier() and find_domain_paths(argument):
+            paths += find_domain_paths(argument)
         else:
-            sys.exit(f"{argument!r} is neither a path nor a domain. The domains are {', '.join(list_domains())}.")
+            domains = ", ".join(list_domains())
+            sys.exit(f"{argument!r} is neither a path in tests/ nor a domain. The domains include {domains}.")
     return paths
 
 
@@ -106,10 +119,10 @@ def _set_up(tier: str, prerequisites: Sequence[str]) -> int:
         return status
     if is_machine_ready:
         return 0
-    if os.environ.get("CI") == "true":
-        print_progress("stopped before the tests: CI must have every prerequisite")
+    if tier != "test" or os.environ.get("CI") == "true":
+        print_progress("stopped before the tests: this machine lacks the prerequisite above")
         return 1
-    print_progress("machine setup is incomplete: tests with missing prerequisites are skipped")
+    print_progress("continuing without Docker: the one real deployment is skipped")
     return 0
 
 
@@ -135,16 +148,22 @@ def _run_tier(tier: str, arguments: Sequence[str]) -> int:
     for stage in STAGES[tier]:
         print_progress(f"tests   tier {tier}, stage {stage}")
         status = _run_stage(tier, stage, arguments)
-        if status == NO_TESTS_SELECTED:
-            continue
-        # A status other than 1 means an interruption or a usage error.
-        if status and (stage == "unit" or status != 1):
-            return status
         statuses.append(status)
-    if not statuses:
+        is_aborted = status not in (0, TESTS_FAILED, NO_TESTS_SELECTED)
+        if is_aborted or (stage == "unit" and status == TESTS_FAILED):
+            break
+    status = _combine_statuses(statuses)
+    if status == NO_TESTS_SELECTED:
         print_progress(f"no test of the tier {tier} matches; CONTRIBUTING.md says which tier has which tests")
+    return status
+
+
+def _combine_statuses(statuses: Sequence[int]) -> int:
+    """Return the first failure of several runs. A run without tests is a failure only if no other run had any."""
+    with_tests = [status for status in statuses if status != NO_TESTS_SELECTED]
+    if not with_tests:
         return NO_TESTS_SELECTED
-    return max(statuses)
+    return next((status for status in with_tests if status), 0)
 
 
 def _run_stage(tier: str, stage: str, arguments: Sequence[str]) -> int:

@@ -320,7 +320,9 @@ class ExpectedError:
 
 @pytest.mark.search
 @pytest.mark.timeout(SEARCH_TIMEOUT_S)
-@pytest.mark.parametrize("database", ["sqlite", "postgresql"] if DEEP else ["sqlite"])
+@pytest.mark.parametrize(
+    "database", ["sqlite", pytest.param("postgresql", marks=pytest.mark.needs("postgresql"))] if DEEP else ["sqlite"]
+)
 def test_store_matches_reference_model(database: str, tmp_path: Path, request: pytest.FixtureRequest) -> None:
     clock = ManualClock()
     url = (

@@ -224,7 +224,9 @@ def run_processes(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
 
 
 def _programs(name: str) -> Path:
-    require("third-party")
+    # This variable runs the end-to-end tests of any tier on these servers.
+    if os.environ.get("IARNET_TEST_SERVERS") != "postgresql":
+        require("third-party")
     command = [sys.executable, str(ROOT / "tools" / "setup" / "machine.py"), name]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
     if done.returncode:

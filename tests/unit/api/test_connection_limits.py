@@ -2,8 +2,6 @@
 
 import asyncio
 import socket
-import ssl
-import subprocess
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 
@@ -20,6 +18,7 @@ from iarnet.access.identity.passwords import PasswordHasher
 from iarnet.config.settings import Settings
 from iarnet.models.source import GitSource
 from iarnet.runtime.connection_limits import ConnectionLimits
+from tests.support.traffic.certificate_signer import Signer
 from workers.process.api_server import serve_http
 
 MIB = 1024 * 1024
@@ -177,13 +176,17 @@ async def test_abandoned_sign_in_counts_until_it_is_cancelled(serve, connect, mo
 
 
 async def test_tls_connections_count_before_their_handshake(serve, connect, change, tmp_path):
-    key, certificate = tmp_path / "key", tmp_path / "certificate"
-    options = ("-x509", "-nodes", "-newkey", "ed25519", "-subj", "/CN=localhost", "-keyout", key, "-out", certificate)
-    await asyncio.to_thread(subprocess.run, ["openssl", "req", *options], check=True, capture_output=True)
+    signer = Signer()
+    chain_pem, key_pem = signer.sign("localhost")
+    certificate = tmp_path / "certificate"
+    certificate.write_text(chain_pem)
+    key = tmp_path / "key"
+    key.write_text(key_pem)
+
     await serve({"tls": {"enabled": True, "key_file": key, "cert_file": certificate}}, memory_bytes=MIB)
     for client in [await connect() for _ in range(8)][:4]:
         await asyncio.wait_for(client.wait_for_end(), 40)  # below asyncio's own timeout
-    user = await connect(ssl=ssl.create_default_context(cafile=certificate), server_hostname="localhost")
+    user = await connect(ssl=signer.context(), server_hostname="localhost")
     assert (await user.exchange(change), await user.exchange(b"{}")) == (100, 200)
 
 

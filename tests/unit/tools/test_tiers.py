@@ -23,6 +23,7 @@ PROJECT = {
     "integration/test_engine.py": "def test_by_fixture(docker_url): pass",
     "integration/test_packages.py": '@pytest.mark.needs("debian-package")\ndef test_declared(): require("root")',
     "integration/test_forgotten.py": 'def test_forgotten(): require("docker")',
+    "integration/test_skipped.py": 'def test_skipped(): pytest.skip("Node.js is missing on this machine")',
     "e2e/test_variant.py": "def test_variant(): pass",
     "e2e/test_main.py": "@pytest.mark.main_path\ndef test_main(): pass",
     "e2e/test_cluster.py": "@pytest.mark.main_path\ndef test_cluster(kubernetes_cluster): pass",
@@ -49,7 +50,7 @@ def run_pytest(directory: Path, *arguments: str) -> subprocess.CompletedProcess[
 def test_needs_select_the_tier_and_a_forgotten_need_fails(tmp_path: Path) -> None:
     done = run_pytest(tmp_path)
 
-    assert "1 failed, 9 passed" in done.stdout
+    assert "1 failed, 9 passed, 1 skipped" in done.stdout
     assert 'The tier "test" does not provide docker. Add `@pytest.mark.needs("docker")`' in done.stdout
     measured = read_durations(tmp_path / MEASUREMENTS)
     assert {tier: sorted(Path(file).stem for file in files) for tier, files in measured.items()} == {
@@ -129,7 +130,9 @@ def test_every_slow_file_is_in_a_domain() -> None:
     ("arguments", "message"),
     [
         (["journeys", "GROUP=serverz"], "Unknown group 'serverz'. Set GROUP to all, core, "),
-        (["test-slow", "ARGS=dataa"], "'dataa' is neither a path nor a domain. The domains are access, "),
+        (["test-slow", "ARGS=dataa"], "'dataa' is neither a path in tests/ nor a domain. The domains include "),
+        (["test", "ARGS=docs/index.md"], "is neither a path in tests/ nor a domain"),
+        (["journeys", "ARGS=failover"], "Select with GROUP=name"),
         (["test", "GROUP=core"], "GROUP applies only to `make journeys`"),
     ],
 )
