@@ -20,8 +20,14 @@ MEASUREMENTS = Path("build", "durations.json")
 Durations = dict[str, dict[str, float]]
 """Tier -> test file -> seconds, including its fixtures."""
 
-BUDGETS_S = {"test": 3500, "system": 2300, "journeys": 900, "slow": 3 * 180 * 60, "release": 3 * 150 * 60}
-"""Tier -> the most that its files may take together. Except in journeys, up to three files run at a time."""
+BUDGETS_S = {
+    "test": 1700,  # 12 minutes
+    "system": 2500,  # 15 minutes
+    "journeys": 750,  # 12.5 minutes
+    "slow": 32_400,  # 3 hours on three processes
+    "release": 10_800,  # 1 hour on three processes, without the journeys
+}
+"""Tier -> the most seconds that its files may take together. Except in journeys, two or three run at a time."""
 
 _SHORT_FILE_S = 60
 
@@ -69,6 +75,8 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     config = session.config
     if not config.getoption("update_durations"):
         return
+    if config.args_source == pytest.Config.ArgsSource.ARGS or config.getoption("tier") or config.getoption("keyword"):
+        raise pytest.UsageError("--update-durations needs all tests, because it forgets the others. Select none.")
     if session.testsfailed:
         pytest.exit("Some files could not be collected. Run `pytest --collect-only` to see why.", returncode=1)
 

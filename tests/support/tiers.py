@@ -64,7 +64,7 @@ def get_tier(test: pytest.Item) -> str:
     if test.get_closest_marker("release"):
         return "release"
 
-    tiers = ["test", *(TIER_BY_NEED[need] for need in _list_needs(test))]
+    tiers = ["test", *(TIER_BY_NEED[need] for need in _list_needs(test) if need in TIER_BY_NEED)]
     if suite in WHOLE_NODE_SUITES:
         tiers.append("system" if test.get_closest_marker("main_path") else "slow")
     return max(tiers, key=_TIERS_BY_COST.index)
@@ -75,9 +75,7 @@ def get_stage(test: pytest.Item) -> str:
     tier = get_tier(test)
     if tier == "journeys":
         return "alone"
-    if test.get_closest_marker("alone"):
-        if "alone" not in STAGES[tier]:
-            raise pytest.UsageError(f'{test.nodeid}: the tier "{tier}" has no time for a test that runs alone.')
+    if test.get_closest_marker("alone") and "alone" in STAGES[tier]:
         return "alone"
     if tier == "test" and _get_suite(test) == "unit":
         return "unit"
@@ -127,6 +125,15 @@ def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
         os.environ.pop(_CURRENT_TIER, None)
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Fail a test whose marker has no effect. During collection, pytest-xdist would hide the message."""
+    for need in _list_needs(item):
+        if need not in TIER_BY_NEED:
+            pytest.fail(f"Unknown need {need!r}. Use one of {', '.join(TIER_BY_NEED)}.", pytrace=False)
+    if item.get_closest_marker("alone") and get_stage(item) != "alone":
+        pytest.fail("Only slow and release tests can run alone. Remove the marker.", pytrace=False)
+
+
 def _get_suite(test: pytest.Item) -> str:
     """Return the directory directly below `tests/`."""
     return test.nodeid.removeprefix("tests/").partition("/")[0]
@@ -134,8 +141,5 @@ def _get_suite(test: pytest.Item) -> str:
 
 def _list_needs(test: pytest.Item) -> list[str]:
     needs = [need for marker in test.iter_markers("needs") for need in marker.args]
-    for need in needs:
-        if need not in TIER_BY_NEED:
-            raise pytest.UsageError(f"{test.nodeid}: unknown need {need!r}. Use one of {', '.join(TIER_BY_NEED)}.")
     fixtures = getattr(test, "fixturenames", ())
     return needs + [need for fixture, need in NEED_BY_FIXTURE.items() if fixture in fixtures]

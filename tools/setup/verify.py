@@ -38,6 +38,8 @@ def main() -> int:
     options, arguments = parser.parse_known_args()
     os.umask(0o022)  # tests run the installed programs as other users too
 
+    if options.group and options.command != "journeys":
+        sys.exit("A group can be selected only for `make journeys`.")
     if options.command == "check":
         return run_checks()
     if options.command == "journeys":
@@ -48,8 +50,8 @@ def main() -> int:
     if status:
         return status
     status = _run_tier(options.command, arguments)
-    if options.command == "release" and not _names_paths(arguments):
-        return _combine_statuses([status, run_journeys("all", arguments)])
+    if options.command == "release" and status in (0, NO_TESTS_SELECTED) and not _names_paths(arguments):
+        return _combine_statuses([status, run_journeys("all", _append_coverage(arguments))])
     return status
 
 
@@ -103,6 +105,10 @@ def _expand_domains(arguments: Sequence[str]) -> list[str]:
 
 def _set_up(tier: str, prerequisites: Sequence[str]) -> int:
     """Install what the tests need, and return a non-zero status if they should not start."""
+    if tier != "test" and os.geteuid() != 0:
+        print_progress(f"the tier {tier} needs root, on a disposable machine; `make test` does not")
+        return 1
+
     # Images take longest on a fresh machine, so they build while the steps that need no engine run.
     machine = subprocess.Popen([*MACHINE, "tests", *prerequisites])
     status = _run_script("virtualenv.py")
@@ -178,8 +184,8 @@ def _run_stage(tier: str, stage: str, arguments: Sequence[str]) -> int:
     options += ["-n", str(PROCESSES[stage]), "--dist=loadfile", "--no-loadscope-reorder"]
     if os.environ.get("CI") == "true":
         options.append("--color=no")
-    if stage != STAGES[tier][0] and any(argument.startswith("--cov") for argument in arguments):
-        options.append("--cov-append")
+    if stage != STAGES[tier][0]:
+        arguments = _append_coverage(arguments)
     argv = [str(PROGRAMS / "python"), "-m", "pytest", *options, *arguments]
 
     # The tests restore SIGHUP, so under `nohup` only a session of their own protects them from a hangup. They end
@@ -187,6 +193,12 @@ def _run_stage(tier: str, stage: str, arguments: Sequence[str]) -> int:
     is_detached = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     return subprocess.run(argv, cwd=ROOT, env=environment, start_new_session=is_detached, check=False).returncode
+
+
+def _append_coverage(arguments: Sequence[str]) -> Sequence[str]:
+    """Return the arguments for a later run of pytest, which adds its coverage to that of the earlier one."""
+    measures_coverage = any(argument.startswith("--cov") for argument in arguments)
+    return [*arguments, "--cov-append"] if measures_coverage else arguments
 
 
 if __name__ == "__main__":

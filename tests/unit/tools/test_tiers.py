@@ -24,6 +24,8 @@ PROJECT = {
     "integration/test_packages.py": '@pytest.mark.needs("debian-package")\ndef test_declared(): require("root")',
     "integration/test_forgotten.py": 'def test_forgotten(): require("docker")',
     "integration/test_skipped.py": 'def test_skipped(): pytest.skip("Node.js is missing on this machine")',
+    "integration/test_misspelled.py": '@pytest.mark.needs("dokcer")\ndef test_misspelled(): pass',
+    "integration/test_heavy.py": "@pytest.mark.alone\ndef test_heavy(): pass",
     "e2e/test_variant.py": "def test_variant(): pass",
     "e2e/test_main.py": "@pytest.mark.main_path\ndef test_main(): pass",
     "e2e/test_cluster.py": "@pytest.mark.main_path\ndef test_cluster(kubernetes_cluster): pass",
@@ -51,6 +53,8 @@ def test_needs_select_the_tier_and_a_forgotten_need_fails(tmp_path: Path) -> Non
     done = run_pytest(tmp_path)
 
     assert "1 failed, 9 passed, 1 skipped" in done.stdout
+    assert "Unknown need 'dokcer'" in done.stdout
+    assert "Only slow and release tests can run alone" in done.stdout
     assert 'The tier "test" does not provide docker. Add `@pytest.mark.needs("docker")`' in done.stdout
     measured = read_durations(tmp_path / MEASUREMENTS)
     assert {tier: sorted(Path(file).stem for file in files) for tier, files in measured.items()} == {
