@@ -9,6 +9,8 @@ _REMOVED_VARIABLES = (
     *("COLUMNS", "LINES", "TERM", "TERMINAL_WIDTH", "TTY_*", "*COLOR*"),
     # Set by Make, and by Git for its hooks.
     *("MAKEFLAGS", "MAKELEVEL", "MAKEOVERRIDES", "MFLAGS", "GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"),
+    # Make exports the variables of its command line.
+    *("ARGS", "GROUP"),
 )
 # IARNET_CACHE is where `tools/setup` has installed the programs that the tests need.
 _KEPT_VARIABLES = ("IARNET_TEST_", "IARNET_CACHE")

@@ -28,6 +28,6 @@ def run(directory: Path, *argv: str) -> None:
 
 def test_programs_inherit_nothing_from_the_caller_of_the_run(tmp_path: Path) -> None:
     (tmp_path / "test_probe.py").write_text(PROBE)
-    names = ("COLUMNS", "TERM", "FORCE_COLOR", "NO_COLOR", "IARNET_SERVER", "IARNET_TEST_KEPT")
+    names = ("COLUMNS", "TERM", "FORCE_COLOR", "NO_COLOR", "ARGS", "IARNET_SERVER", "IARNET_TEST_KEPT")
     caller = ("env", "--ignore-signal=INT,QUIT,HUP", "--block-signal=TERM,WINCH", *(f"{name}=17" for name in names))
     run(tmp_path, "sh", "-c", 'umask 027; exec "$@"', "sh", *caller, *PYTEST)
